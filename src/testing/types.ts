@@ -143,7 +143,7 @@ export interface Cluster extends Endpoint, AsyncDisposal {
   /**
    * Runs `work`, and returns the races among its concurrent transactions that PostgreSQL would not prevent at READ
    * COMMITTED. It sees all sessions of this cluster, also those of drivers, but not those of its forks. It throws
-   * if it has seen no transaction.
+   * if it has seen no transaction commit.
    */
   findRaces(work: () => unknown, options?: FindRacesOptions): Promise<Race[]>;
   close(): Promise<void>;

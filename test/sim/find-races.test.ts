@@ -305,6 +305,33 @@ it('throws if it has watched nothing', async () => {
   await parent.close();
 });
 
+it('throws if no transaction has committed', async () => {
+  const db = await base.fork();
+  const misspelled = () =>
+    db.transaction(async (tx) => {
+      await tx.query('SELECT n FROM counters WHERE id = 1');
+      await tx.query('UPDATE counters SET m = 1');
+    });
+  await expect(
+    db.findRaces(() => Promise.allSettled([misspelled(), misspelled(), db.query('BEGIN; COMMIT')])),
+  ).rejects.toThrow('findRaces saw no transaction commit');
+  await db.close();
+});
+
+it('reports nothing for a version check that has failed after a delete', async () => {
+  const db = await base.fork();
+  const session = await db.connect();
+  const races = await db.findRaces(async () => {
+    await session.query('BEGIN; SELECT * FROM counters WHERE id = 1');
+    await db.query('DELETE FROM counters WHERE id = 1');
+    const edit = 'UPDATE counters SET n = 1, version = 1 WHERE id = 1 AND version = 0';
+    await expect(session.query(edit)).rejects.toMatchObject({ code: '40001' });
+    await session.query('ROLLBACK');
+  });
+  expect(races).toEqual([]);
+  await db.close();
+});
+
 it('refuses wrong use, and can be used again after an error', async () => {
   const db = await base.fork();
   await expect(db.findRaces(Promise.resolve() as never)).rejects.toThrow('needs a function');

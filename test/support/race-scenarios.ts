@@ -149,6 +149,16 @@ const drawNumber =
     await sql(update);
     await sql('INSERT INTO bookings VALUES (1, $1)', n);
   };
+/** Adds one to a counter and to its version if `condition` holds, and then adds a booking. `$2` is the old version. */
+const addOneIf =
+  (condition: string): Client =>
+  async (sql) => {
+    const [row] = await sql('SELECT * FROM counters WHERE id = 1');
+    const text = `UPDATE counters SET n = $1, version = $2::int + 1, note = note || 'x'
+      WHERE id = 1 AND (${condition}) RETURNING id`;
+    if ((await sql(text, row.n + 1, row.version)).length > 0)
+      await sql('INSERT INTO bookings VALUES (1, 1)');
+  };
 const transfer: Client = (sql) => sql('UPDATE counters SET n = 5 WHERE id IN (1, 3)');
 const sumUp: Client = async (sql) => {
   const [one] = await sql(READ);
@@ -172,6 +182,30 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
   ...racy('lost update', [
     ['read and write back', addOne(), COUNTED],
     ['write back beside an increment', addOne(), COUNTED, { second: (sql) => sql(INCREMENT) }],
+    ...[
+      "note <> 'closed'",
+      "note IN ('', 'x')",
+      "note = ANY (ARRAY['', 'x'])",
+      "note IS DISTINCT FROM 'closed'",
+      'version < 5 OR version IS NULL',
+    ].map((condition): [string, Client, string] => [
+      `write back where ${condition}`,
+      addOneIf(condition),
+      COUNTED,
+    ]),
+    [
+      'a version check beside an increment that keeps the version',
+      addOneIf('version = $2'),
+      COUNTED,
+      { second: only(INCREMENT) },
+    ],
+    ['a SHARE lock of another table', after('LOCK TABLE rooms IN SHARE MODE', addOne()), COUNTED],
+    [
+      'a SHARE UPDATE EXCLUSIVE lock beside an increment',
+      after('LOCK TABLE counters IN SHARE UPDATE EXCLUSIVE MODE', addOne()),
+      COUNTED,
+      { second: after('SELECT 1', only(INCREMENT)) },
+    ],
     ['write back in a function', only('SELECT bump()'), COUNTED],
     [
       'write back from a subquery',
@@ -359,6 +393,17 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       after(STOCK, buyOnce(1)),
       ONE_BOOKING,
       UNUSED_STOCK,
+    ],
+    [
+      'an upsert of a value from a missing row',
+      async (sql) => {
+        const rows = await sql("SELECT visits AS n FROM users WHERE email = 'a' FOR UPDATE");
+        await sql(
+          "INSERT INTO users (email, visits) VALUES ('a', $1) ON CONFLICT (email) DO UPDATE SET visits = excluded.visits",
+          (rows.at(0)?.n ?? 0) + 1,
+        );
+      },
+      'SELECT visits = 2 FROM users',
     ],
     ['a sign-up', signUp(), ONE_USER],
     ['FOR UPDATE of a missing row', signUp(' FOR UPDATE'), ONE_USER],
@@ -569,6 +614,27 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
           await sql('INSERT INTO bookings VALUES (1, 1)');
       },
       'SELECT n = (SELECT count(*) FROM bookings) FROM counters WHERE id = 1',
+    ],
+    ...["note <> 'x'", "note IN ('', 'y')", 'version = $2 OR version IS NULL'].map(
+      (condition): [string, Client, string] => [
+        `write back where ${condition}`,
+        addOneIf(condition),
+        'SELECT n = (SELECT count(*) FROM bookings) FROM counters WHERE id = 1',
+      ],
+    ),
+    [
+      'a check before an upsert that assigns its key',
+      signUp(
+        ' FOR UPDATE',
+        ' ON CONFLICT (email) DO UPDATE SET email = excluded.email, visits = 5',
+      ),
+      ONE_USER,
+    ],
+    [
+      'a SHARE lock beside an increment',
+      after('LOCK TABLE counters IN SHARE MODE', addOne()),
+      COUNTED,
+      { second: after('SELECT 1', only(INCREMENT)) },
     ],
     ['a job that is claimed on condition', runJob('', " AND state = 'new'"), RUN_ONCE],
     ['SKIP LOCKED', runJob(' FOR UPDATE SKIP LOCKED'), RUN_ONCE],

@@ -18,6 +18,7 @@ import { storageIdOf } from '../../../sql/catalog/descriptors.ts';
 import { compileRawDecoder } from '../../../sql/rowcodec/row-value.ts';
 import type { Race } from '../types.ts';
 import type { History, Lock, Read, Step, Write } from './history.ts';
+import { isTableMode, tableLockName } from './history.ts';
 
 export interface Finding {
   readonly kind: Race['kind'];
@@ -113,7 +114,7 @@ function* splitSchedules(own: History, other: History): Iterable<Finding> {
     if (read === undefined) continue;
     if (isRechecked(read)) yield findingOf('stale read', read, write, missed);
     else if (isInsert(missed) && isNewRow(write) && isLater(write)) {
-      if (clash?.step.facts.isUpsert !== true)
+      if (clash === undefined || !absorbsDuplicate(clash, read))
         yield findingOf('check-then-insert', read, write, missed);
     } else if (clash !== undefined) yield findingOf('lost update', read, write, missed);
     else yield findingOf(kindOfSkew(read, write, missed), read, write, missed);
@@ -159,9 +160,11 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
   const contested = own.writes.filter((write) => late.reads.some((read) => affects(read, write)));
   if (contested.some((write) => stopsCopy(own, write))) return;
   const blockedAt = firstExclusion(own.locks, repeatableLocks(own));
-  const skippedLocks = contested
-    .filter((write) => !isInsert(write))
-    .map(({ at, key }): Lock => ({ at, name: key, strength: 'no key update' }));
+  const skippedLocks = contested.flatMap((write): Lock[] => {
+    const { at, key, table } = write;
+    const ofTable: Lock = { at, name: tableLockName(table.id), strength: 'RowExclusiveLock' };
+    return isInsert(write) ? [ofTable] : [ofTable, { at, name: key, strength: 'no key update' }];
+  });
   const hasStopped = late.isBlock && late.writes.length === 0;
   let isAlike = true;
   for (const [i, step] of own.steps.entries()) {
@@ -192,12 +195,29 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
 /** Returns what happens if two transactions both make the read before either has made the write. */
 function kindOfRepeated(own: History, read: Read, write: Write): Race['kind'] | undefined {
   if (isInsert(write))
-    return write.step.facts.isUpsert && hasUniqueKey(read) ? undefined : 'check-then-insert';
+    return absorbsDuplicate(write, read) && hasUniqueKey(read) ? undefined : 'check-then-insert';
   if (!picksRow(read, write)) return 'write skew';
   if (isRefused(own, write, write) && !staysInBounds(own, write, write)) return undefined;
   return clashes(write, write) && matches(read, write, write.after)
     ? 'lost update'
     : kindOfSkew(read, write, write);
+}
+
+/**
+ * Returns whether ON CONFLICT makes it harmless that a read has missed the row. It does not if DO UPDATE overwrites a
+ * value that the read has asked for, such as a counter that starts at zero. The columns of a unique key stay the same.
+ */
+function absorbsDuplicate({ step: { facts }, table }: Write, read: Read): boolean {
+  const keyIds = [table.primary, ...table.indexes].flatMap(({ isUnique, columns }) =>
+    isUnique ? columns.map(({ columnId }) => columnId) : [],
+  );
+  return (
+    facts.isUpsert &&
+    !table.columns.some(
+      ({ id, name }) =>
+        facts.overwritten.has(name) && read.columns.has(name) && !keyIds.includes(id),
+    )
+  );
 }
 
 /** Returns whether `own` would notice on PostgreSQL that `other` has changed a row, by a condition or an error. */
@@ -211,29 +231,39 @@ function isStoppedBy(own: History, other: History): boolean {
   return own.writes.some((write) => {
     const rival = rivals.get(write.key);
     if (rival === undefined || staysInBounds(own, write, rival)) return false;
-    return isRefused(own, write, rival) || isCompareAndSet(own, write);
+    if (isRefused(own, write, rival)) return true;
+    // A version check does not notice an update that leaves the version as it is.
+    if (rival.before !== undefined && rival.after !== undefined) return false;
+    // It does notice a delete, also if it has failed here and has changed nothing.
+    const { assigned, rechecked } = write.step.facts;
+    if (!isDone(write) && rival.before !== undefined)
+      return [...assigned].some((name) => rechecked.has(name));
+    return isCompareAndSet(own, write);
   });
 }
 
 /** Returns whether the condition of a write would stop a second transaction that has read the same as `own`. */
 function stopsCopy(own: History, write: Write): boolean {
   const { compared, rechecked } = write.step.facts;
-  if (changesAny(write, compared)) return isCompareAndSet(own, write);
-  return changesAny(write, rechecked) && !staysInBounds(own, write, write);
+  if (staysInBounds(own, write, write)) return false;
+  return changesAny(write, compared) ? isCompareAndSet(own, write) : changesAny(write, rechecked);
 }
 
 /** Returns whether a write with a condition such as `stock >= 1` still finds its row after `rival` has changed it. */
 function staysInBounds(own: History, write: Write, rival: Write): boolean {
   const { step, table } = write;
-  if (keepsSnapshot(own) || [write, rival].some((each) => changesAny(each, step.facts.compared)))
-    return false;
+  const isChanged = (columns: ReadonlySet<string>): boolean =>
+    changesAny(write, columns) || changesAny(rival, columns);
+  if (keepsSnapshot(own) || isChanged(step.facts.pinned)) return false;
+  // A condition that holds only after `rival` was built from its result, as in `version = $1 OR version IS NULL`.
+  const rows = isChanged(step.facts.compared) ? [rival.before, rival.after] : [rival.after];
   return own.reads.some(
     (read) =>
       read.step === step &&
       read.kind === 'target' &&
       storageIdOf(read.table) === storageIdOf(table) &&
       read.matcher() !== undefined &&
-      matches(read, rival, rival.after),
+      rows.every((row) => matches(read, rival, row)),
   );
 }
 
@@ -426,8 +456,17 @@ function firstExclusion(locks: readonly Lock[], others: readonly Lock[]): number
   for (const { name, strength } of others)
     byName.set(name, (byName.get(name) ?? new Set()).add(strength));
   const isExcluded = ({ name, strength }: Lock): boolean =>
-    [...(byName.get(name) ?? [])].some((other) => excludes(strength, other));
+    [...(byName.get(name) ?? [])].some((other) => conflicts(strength, other));
   return locks.find(isExcluded)?.at ?? Infinity;
+}
+
+/** Compares two locks of the same object, by PostgreSQL's tables of conflicts. */
+function conflicts(one: Lock['strength'], other: Lock['strength']): boolean {
+  if (!isTableMode(one) && !isTableMode(other)) return excludes(one, other);
+  if (one === other) return one !== 'RowExclusiveLock' && one !== 'ShareLock';
+  return [one, other].some(
+    (mode) => mode !== 'RowExclusiveLock' && mode !== 'ShareUpdateExclusiveLock',
+  );
 }
 
 function changesAny(write: Write, columns: ReadonlySet<string>): boolean {

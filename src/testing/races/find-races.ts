@@ -48,6 +48,11 @@ export async function findRaces(
       'findRaces saw no transaction; call it on the cluster or fork that the application uses, and let the function begin the transactions and await them',
     );
   }
+  if (!recording.hasCommits) {
+    throw new Error(
+      'findRaces saw no transaction commit, so it has compared none; look at the errors that the function has caught, and let the transactions commit',
+    );
+  }
   if (!recording.isComplete) {
     throw new RangeError(
       `the concurrent transactions have more than ${EVENTS_MAX} statements, scans and writes, or more than ${BYTES_MAX >> 20} MB of statements, keys and values; load the data before findRaces`,

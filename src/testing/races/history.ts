@@ -42,11 +42,30 @@ export interface Write {
   readonly after: Uint8Array | undefined;
 }
 
+/** The modes of table locks that are recorded. Every change of rows holds the first one. */
+const TABLE_MODES = [
+  'RowExclusiveLock',
+  'ShareUpdateExclusiveLock',
+  'ShareLock',
+  'ShareRowExclusiveLock',
+  'ExclusiveLock',
+  'AccessExclusiveLock',
+] as const;
+type TableMode = (typeof TABLE_MODES)[number];
+
+export function isTableMode(mode: string): mode is TableMode {
+  return TABLE_MODES.some((each) => each === mode);
+}
+
+export function tableLockName(tableId: number): string {
+  return `table ${tableId}`;
+}
+
 /** A row lock, table lock or advisory lock that PostgreSQL would hold too. */
 export interface Lock {
   readonly at: number;
   readonly name: string;
-  readonly strength: LockStrength;
+  readonly strength: LockStrength | TableMode;
 }
 
 export interface History {

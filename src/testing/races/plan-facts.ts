@@ -25,6 +25,8 @@ export interface PlanFacts {
   readonly rechecked: Set<string>;
   /** Those rechecked columns that must have a particular value, unlike `n` in `SET n = n - 1 WHERE n >= 1`. */
   readonly compared: Set<string>;
+  /** Those compared columns for which only one value passes, unlike `state` in `WHERE state <> 'closed'`. */
+  readonly pinned: Set<string>;
 }
 
 export function factsOf(rel: Rel | undefined): PlanFacts {
@@ -37,6 +39,7 @@ export function factsOf(rel: Rel | undefined): PlanFacts {
     tested: new Set(),
     rechecked: new Set(),
     compared: new Set(),
+    pinned: new Set(),
   };
   const parts = rel === undefined ? [] : relsIn(rel);
   const targets = parts.flatMap((part) => (part.kind === 'lock' ? part.targets : []));
@@ -77,6 +80,7 @@ function addChange(facts: PlanFacts, change: Change): void {
     for (const name of namesIn(condition)) {
       facts.tested.add(name);
       if (!isLoose(condition)) facts.compared.add(name);
+      if (!isLoose(condition) && !hasAlternatives(condition)) facts.pinned.add(name);
       if (computed.has(name) || facts.compared.has(name)) facts.rechecked.add(name);
     }
   }
@@ -87,6 +91,14 @@ function conditionsOf(change: Change): readonly Scalar[] {
   return relsIn(change.source)
     .filter(({ kind }) => kind === 'filter' || kind === 'join')
     .flatMap((part) => scalarsOf(part).flatMap((each) => conjunctsOf(each)));
+}
+
+/** Returns whether a test accepts several values, so that it can still hold after its column has changed. */
+function hasAlternatives(condition: Scalar): boolean {
+  const test = withoutCasts(condition);
+  if (test.kind === 'binary') return test.operator.symbol !== '=';
+  if (test.kind === 'is distinct') return !test.negated;
+  return test.kind === 'or' || test.kind === 'in' || test.kind === 'quantified';
 }
 
 /** Tests such as `balance >= 10` and `balance <> 0` usually still hold after a concurrent change. */

@@ -1,6 +1,5 @@
 /** Records the histories of a cluster's transactions while a test looks for races. All nodes share one recorder. */
 import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
-import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { ReadFilter, RowMatcher } from '../../../base/kv/read-filter.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { lazy } from '../../../base/lazy.ts';
@@ -21,7 +20,8 @@ import type {
   TransactionObserver,
 } from '../../../sql/session/node/transaction-observer.ts';
 import type { SessionContext } from '../../../sql/session/state/session-context.ts';
-import type { History, Step } from './history.ts';
+import type { History, Lock, Step } from './history.ts';
+import { isTableMode, tableLockName } from './history.ts';
 import type { PlanFacts } from './plan-facts.ts';
 import { factsOf } from './plan-facts.ts';
 
@@ -31,14 +31,13 @@ export const EVENTS_MAX = 100_000;
 export const BYTES_MAX = 64 << 20;
 /** An estimate for the objects of a step, read, write or lock. */
 const ENTRY_BYTES = 100;
-/** Two of these modes do not exclude each other. */
-const WEAK_TABLE_LOCKS = new Set(['AccessShareLock', 'RowShareLock', 'RowExclusiveLock']);
 
 const ADVISORY = 'advisory ';
 
 interface Open {
   readonly history: History;
   hasOverlap: boolean;
+  hasStatements: boolean;
   events: number;
   bytes: number;
   /** True once a limit has kept something out of the history. */
@@ -62,6 +61,8 @@ export interface Recording {
   readonly isComplete: boolean;
   /** False if no transaction has begun and run a query or a change. */
   readonly hasStatements: boolean;
+  /** False if none of the transactions that have run one has committed. */
+  readonly hasCommits: boolean;
 }
 
 export class RaceRecorder implements TransactionObserver {
@@ -73,13 +74,14 @@ export class RaceRecorder implements TransactionObserver {
   #bytes = 0;
   #isComplete = true;
   #hasStatements = false;
+  #hasCommits = false;
   readonly #facts = new WeakMap<Plan, PlanFacts>();
   readonly #scans = new WeakMap<object, KnownScan>();
   readonly #decode = filterDecoder(NO_SESSION);
 
   start(): void {
     this.isOn = this.#isComplete = true;
-    this.#hasStatements = false;
+    this.#hasStatements = this.#hasCommits = false;
     this.#events = this.#bytes = 0;
   }
 
@@ -89,7 +91,12 @@ export class RaceRecorder implements TransactionObserver {
     const histories = this.#ended;
     this.#ended = [];
     this.isOn = false;
-    return { histories, isComplete: this.#isComplete, hasStatements: this.#hasStatements };
+    return {
+      histories,
+      isComplete: this.#isComplete,
+      hasStatements: this.#hasStatements,
+      hasCommits: this.#hasCommits,
+    };
   }
 
   onBegin(ctx: SessionContext): void {
@@ -113,6 +120,7 @@ export class RaceRecorder implements TransactionObserver {
     this.#open.set(ctx, {
       history,
       hasOverlap,
+      hasStatements: false,
       events,
       bytes: 0,
       isTruncated: false,
@@ -127,6 +135,7 @@ export class RaceRecorder implements TransactionObserver {
     const open = this.#open.get(ctx);
     if (open === undefined) return;
     this.#open.delete(ctx);
+    this.#hasCommits ||= isCommitted && open.hasStatements;
     if (!open.hasOverlap || open.isTruncated) this.#bytes -= open.bytes;
     if (!open.hasOverlap) return;
     const { history } = open;
@@ -151,7 +160,7 @@ export class RaceRecorder implements TransactionObserver {
     const { txn } = execution;
     // A replay repeats statements that are recorded already, with the same results.
     if (open === undefined || txn === undefined || ctx.recorder.isReplaying) return;
-    this.#hasStatements = true;
+    this.#hasStatements = open.hasStatements = true;
     if (ctx.block === undefined || !hasRoom(open)) return;
     const step = this.#addStep(ctx, open, plan, execution, nested);
     if (!this.#charge(open, step.text.length)) return;
@@ -187,14 +196,14 @@ export class RaceRecorder implements TransactionObserver {
     history.isBlock = ctx.block?.isExplicit === true;
     history.isReadOnly = ctx.block?.isReadOnly === true;
     history.isolation = ctx.settings.config.chosenIsolation;
-    const hold = (name: string, strength: LockStrength): void => {
+    const hold = (name: string, strength: Lock['strength']): void => {
       if (open.held.has(strength + name)) return;
       open.held.add(strength + name);
       this.#addLock(open, name, strength);
     };
     for (const [name, strength] of ctx.advisory.held()) hold(ADVISORY + name, strength);
     for (const { tableId, mode } of ctx.block?.tableLocks ?? [])
-      if (!WEAK_TABLE_LOCKS.has(mode)) hold(`table ${tableId}`, 'update');
+      if (isTableMode(mode)) hold(tableLockName(tableId), mode);
 
     const step = { at: ++this.#ticks, text, shape, facts, format, keys: new Set<Key>() };
     history.steps.push(step);
@@ -235,7 +244,7 @@ export class RaceRecorder implements TransactionObserver {
     return bytes && attempt(() => this.#decode(bytes, { stepsLeft: Infinity }));
   }
 
-  #addLock(open: Open, name: string, strength: LockStrength): void {
+  #addLock(open: Open, name: string, strength: Lock['strength']): void {
     if (this.#charge(open, name.length))
       open.history.locks.push({ at: ++this.#ticks, name, strength });
   }
@@ -267,7 +276,7 @@ export class RaceRecorder implements TransactionObserver {
       step.keys.add(key);
       this.#addLock(open, key, after === undefined ? 'update' : 'no key update');
       if (!key.startsWith(codecOf(table).prefix)) return;
-      this.#addLock(open, `table ${table.id}`, 'share');
+      this.#addLock(open, tableLockName(table.id), 'RowExclusiveLock');
       // Unlike a read, `lookAhead` takes no reservation. It gives up in a very large transaction.
       const [before] =
         (await txn.lookAhead([{ key, table: fence }])) ?? (await txn.getMany([key], fence));
