@@ -29,7 +29,7 @@ const VISIBLE: readonly (readonly [script: RegExp, thresholds: RegExp])[] = [
   // `last_value` is the end of the node's stock.
   [/NO ORDER/, /^sequence-stocks\./],
   // An error has the context of the statement that flushes the buffered rows.
-  [/^(event-order|plpgsql)\.txt/, /^buffered-inserts\./],
+  [/^(coord-fenced-tables|event-order|plpgsql)\.txt/, /^buffered-inserts\./],
   // Only an inlined call is equal to its body in GROUP BY.
   [/^grouping-equal-values\.txt/, /^(bind-context|inlining)\./],
   // Timing decides whether a statement or only the COMMIT reports a stale fence.
