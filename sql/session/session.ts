@@ -161,7 +161,8 @@ export class QuorateSession implements Session {
       query: hidePasswords(query),
       startedMs,
       queryMs: time.statementMs,
-      transactionMs: block?.startMs,
+      // A failed block without a savepoint is already rolled back.
+      transactionMs: block?.isFailed === true && !block.hasSavepoints ? undefined : block?.startMs,
       state: this.#ctx.isRunning ? 'active' : block === undefined ? 'idle' : inBlock,
       applicationName: settings.show('application_name'),
       transaction: transaction && isCopying ? { ...transaction, uses: [] } : transaction,

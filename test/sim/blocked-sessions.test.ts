@@ -98,6 +98,14 @@ it.each([
   ]);
 });
 
+it('reports a failed block as an old transaction only if a savepoint keeps it open', async () => {
+  const { world, a, c, findings } = await start();
+  await world.settle(a('BEGIN; SELECT * FROM t; SELECT 1 / 0').catch(() => undefined));
+  await world.settle(c('BEGIN; SELECT * FROM t; SAVEPOINT s; SELECT 1 / 0').catch(() => undefined));
+  await world.run(301_000);
+  expect(findings()).toEqual([expect.stringMatching(/^notice: node 3: session 131 /)]);
+});
+
 it('reports an old transaction, but neither an idle session nor a wait for an advisory lock', async () => {
   const { world, a, b, c, findings } = await start();
   await world.settle(a('SELECT pg_advisory_lock(1)'));

@@ -318,6 +318,23 @@ it('throws if no transaction has committed', async () => {
   await db.close();
 });
 
+it('does not take a chained transaction for one that has asked for SERIALIZABLE', async () => {
+  const db = await base.fork();
+  const sessions = [await db.connect(), await db.connect()];
+  const races = await db.findRaces(async () => {
+    for (const each of sessions) await each.query('BEGIN; COMMIT AND CHAIN');
+    await Promise.allSettled(
+      sessions.map(async (each) => {
+        const { rows } = await each.query('SELECT n FROM counters WHERE id = 1');
+        await each.query(`UPDATE counters SET n = ${Number(rows[0]?.n) + 1} WHERE id = 1`);
+        await each.query('COMMIT');
+      }),
+    );
+  });
+  expect(races.map(({ kind }) => kind)).toEqual(['lost update']);
+  await db.close();
+});
+
 it('reports nothing for a version check that has failed after a delete', async () => {
   const db = await base.fork();
   const session = await db.connect();

@@ -44,7 +44,7 @@ import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { SessionConfig, SettingsContext } from '../settings/settings.ts';
-import { applyModes, modesOf } from '../settings/transaction-modes.ts';
+import { applyModes, chainedModesOf } from '../settings/transaction-modes.ts';
 import { commitBlock, rollBackAndWait } from '../statements/transaction-statements.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.ts';
@@ -549,7 +549,7 @@ export class RoutineRunner implements SessionRoutines {
     for (const { activation } of this.#running) {
       for (const open of activation.open) if (open.hold !== undefined) yield* open.hold();
     }
-    const modes = andChain ? modesOf(ctx) : undefined;
+    const modes = andChain ? chainedModesOf(ctx) : undefined;
     // Moves wait for the routine's last commit, so that they do not use up the timeouts of its remaining work.
     const { afterCommit } = this.#block;
     this.#block.afterCommit = undefined;

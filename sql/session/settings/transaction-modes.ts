@@ -24,13 +24,20 @@ export function modeSettings(modes: TransactionModes): readonly (readonly [strin
   return settings.filter((each): each is readonly [string, string] => each[1] !== undefined);
 }
 
-/** Returns the modes of the current transaction, with which AND CHAIN starts the next one. */
 export function modesOf({ settings }: Pick<SessionContext, 'settings'>): TransactionModes {
   return {
     isolation: settings.show('transaction_isolation') as TransactionModes['isolation'],
     readOnly: settings.show('transaction_read_only') === 'on',
     deferrable: settings.show('transaction_deferrable') === 'on',
   };
+}
+
+/** Returns the modes with which AND CHAIN starts the next transaction. It chooses no level that this one has not. */
+export function chainedModesOf(ctx: Pick<SessionContext, 'settings'>): TransactionModes {
+  const modes = modesOf(ctx);
+  return ctx.settings.config.chosenIsolation === undefined
+    ? { ...modes, isolation: undefined }
+    : modes;
 }
 
 export function applyModes(

@@ -26,7 +26,12 @@ import { changeSetting, joinMessage } from './setting-statements.ts';
 import { commitTxn } from './final-step.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { mayNeedCommitTurn, takeCommitTurn } from '../conflicts/table-modes.ts';
-import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
+import {
+  applyModes,
+  modeSettings,
+  chainedModesOf,
+  setMode,
+} from '../settings/transaction-modes.ts';
 import { dropAtCommit } from './temporary-statements.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { findSnapshot } from '../transaction/exported-snapshots.ts';
@@ -192,15 +197,15 @@ function modesForChain(
   ctx: Pick<SessionContext, 'settings'>,
   block: TransactionBlock | undefined,
 ): TransactionModes {
-  if (block?.isFailed !== true) return modesOf(ctx);
+  if (block?.isFailed !== true) return chainedModesOf(ctx);
   const readOnly = block.wasReadOnlyAtSavepoint;
-  if (readOnly !== undefined) return { ...modesOf(ctx), readOnly };
+  if (readOnly !== undefined) return { ...chainedModesOf(ctx), readOnly };
   return block.chainedModes ?? { isolation: undefined, readOnly: undefined, deferrable: undefined };
 }
 
 function beginChained(ctx: SessionContext, modes: TransactionModes): void {
   beginBlock(ctx, modes);
-  must(ctx.block).chainedModes = modesOf(ctx);
+  must(ctx.block).chainedModes = chainedModesOf(ctx);
 }
 
 export function* setTransaction(
