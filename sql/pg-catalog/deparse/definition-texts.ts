@@ -2,7 +2,7 @@
 import { must } from '../../../base/assert.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { deparseExpression } from '../../parser/print/print-pretty.ts';
-import { quoteIdentifier } from '../../parser/print/print.ts';
+import { operatorSymbol, quoteIdentifier } from '../../parser/print/print.ts';
 import type {
   ConstraintTiming,
   ForeignKeyDescriptor,
@@ -14,6 +14,7 @@ import type {
 import { allColumnsOf, isPrimary } from '../table-parts.ts';
 import type { SchemaSnapshot, TableConstraint, TableIndex } from '../schema-snapshot.ts';
 import { isShownAsUnique, isWrittenAsExclude } from '../../catalog/tables/exclusion.ts';
+import { indexedType } from '../../catalog/tables/index-classes.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { explicitForm, keyExpressionText } from '../../compile/explicit-form.ts';
 import type { DeparseStyle } from '../../functions/catalog-lookups.ts';
@@ -79,6 +80,18 @@ function classText({ operatorClass }: IndexColumn, searchPath: readonly string[]
   const home =
     schema === undefined || searchPath.includes(schema) ? '' : `${quoteIdentifier(schema)}.`;
   return ` ${home}${name}${parametersText('', parameters)}`;
+}
+
+/** The operators of an extension's type are in the type's schema. */
+function exclusionOperatorText(
+  table: TableDescriptor,
+  column: IndexColumn,
+  searchPath: readonly string[],
+): string {
+  const { name, enumeration } = indexedType(table, column);
+  const home = name === 'citext' || name === 'module' ? enumeration?.schema : undefined;
+  const isVisible = home === undefined || searchPath.includes(home);
+  return operatorSymbol(must(column.exclusion).operator, isVisible ? undefined : home);
 }
 
 function parametersText(before: string, parameters: readonly string[] | undefined): string {
@@ -152,7 +165,7 @@ export function constraintText(
       table,
       key,
       how,
-      ({ exclusion }) => ` WITH ${must(exclusion).operator}`,
+      (column) => ` WITH ${exclusionOperatorText(table, column, how.searchPath)}`,
     );
     const where = key.where === undefined ? '' : ` WHERE (${conditionText(table, key.where, how)})`;
     return `EXCLUDE ${using}${where}${deparseTiming(key.timing)}`;
