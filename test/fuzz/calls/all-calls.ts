@@ -61,7 +61,8 @@ function* callsOf(
 }
 
 function nameOf(type: SqlType): string {
-  return type.element === undefined ? `"${catalogNameOf(type)}"` : `${nameOf(type.element)}[]`;
+  const element = type.name === 'array' ? type.element : undefined;
+  return element === undefined ? `"${catalogNameOf(type)}"` : `${nameOf(element)}[]`;
 }
 
 function functionCalls({ name, argTypes, variadicType }: Signature, suffix = ''): Iterable<Call> {

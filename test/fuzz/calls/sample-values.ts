@@ -90,6 +90,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   jsonpath: ['$.a', '$.**.**', '$[*] ? (@ == $[*])', '$.double()', '$[2147483648]'],
   xml: ['<a/>', '', run('<a/>')],
   hstore: ['a=>1', '', 'a=>NULL', list((i) => `${i}=>1`)],
+  oidvector: ['23 25', '', '0 4294967295', list(() => 23, ' ')],
   tsvector: ['a:1', '', list((i) => `w${i}:${i + 1}`, ' ')],
   tsquery: ['a', '', '!a <16384> b', list((i) => `w${i}:*`, '&', 2000)],
   'inet cidr': words('10.0.0.0/8 0.0.0.0/0 255.255.255.255 ffff::/16'),
@@ -118,7 +119,8 @@ const BY_NAME = new Map(
 /** Returns no samples for a type that is not listed. */
 export function samplesOf(type: SqlType): readonly string[] {
   const inner = type.element ?? type.subtype?.subtype ?? type.subtype;
-  if (inner === undefined) return BY_NAME.get(catalogNameOf(type)) ?? [];
+  const listed = BY_NAME.get(catalogNameOf(type));
+  if (inner === undefined || listed !== undefined) return listed ?? [];
   const all = samplesOf(inner)
     .filter((text) => text.length < 100)
     .map((text) => JSON.stringify(text));
