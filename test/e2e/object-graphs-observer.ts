@@ -72,24 +72,22 @@ const OF_COPIED_CONDITION =
 const OF_RANGE = /multirange_\d|^routine f \S+\.range_\d|^function \S+\.range_\d\S* ->/;
 
 function normalized(line: string): string {
-  return (
-    line
-      .replace(/\w+\.(?=statistics_\d)/g, '')
-      .replace(/(depends on|->) function (\S*range_\d\w*)\(\S*\)/, '$1 type $2')
-      // In PostgreSQL the constructors stay behind when a range type moves.
-      .replace(/type \w+\.(?=range_\d)/g, 'type ')
-      // An expression that names an array type depends on the element type in Quorate.
-      .replace(/^(?!(?:DETAIL )?(?:column |type (?!\S*domain_)))(.* type \S+)\[\]/, '$1')
-      // If several objects prevent a change of type, PostgreSQL names the first that its catalog scan finds.
-      .replace(
-        /(cannot alter type of a column used|cannot alter (?:table|type) \S+ because column) .*/,
-        '$1 ...',
-      )
-      .replace(
-        /^DETAIL (.* depends on column "|Column ".* is used by generated column).*/,
-        'DETAIL ...',
-      )
-  );
+  return line
+    .replace(/\w+\.(?=statistics_\d)/g, '')
+    .replace(/(depends on|->) function (\S*range_\d\w*)\(\S*\)/, '$1 type $2')
+    // In PostgreSQL the constructors stay behind when a range type moves.
+    .replace(/type \w+\.(?=range_\d)/g, 'type ')
+    // An expression that names an array type depends on the element type in Quorate.
+    .replace(/^(?!(?:DETAIL )?(?:column |type (?!\S*domain_)))(.* type \S+)\[\]/, '$1')
+    // If several objects prevent a change of type, PostgreSQL names the first that its catalog scan finds.
+    .replace(
+      /(cannot alter type of a column used|cannot alter (?:table|type) \S+ because column) .*/,
+      '$1 ...',
+    )
+    .replace(
+      /^DETAIL (.* depends on column "|Column ".* is used by generated column).*/,
+      'DETAIL ...',
+    );
 }
 
 /** Follows the error of a probe that failed while the planner parsed the string body of a function. */
