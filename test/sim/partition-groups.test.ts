@@ -205,6 +205,24 @@ it('applies changes of access to the parent to cached partition plans', async ()
   }
 });
 
+it.each([{}, { shortcutsOff: ['partition-fences'] }] as const)(
+  'enforces the foreign key of a partition whose detachment its node has not heard of, with %j',
+  async (settings) => {
+    const { setting, owner, stale } = await start(settings, [
+      `CREATE TABLE shop (id int PRIMARY KEY);
+       ALTER TABLE orders ADD shop int REFERENCES shop;
+       INSERT INTO shop VALUES (1); INSERT INTO customer VALUES (2, 1); INSERT INTO orders VALUES (2, 1, 1, 1)`,
+    ]);
+    const deletes = ['DELETE FROM shop', 'DELETE FROM customer'];
+    await setting.all(stale, ['BEGIN', ...deletes.toReversed(), 'ROLLBACK']);
+    await setting.all(owner, ['ALTER TABLE orders DETACH PARTITION orders_2']);
+    // This makes the node reload `orders`, but not the former partition.
+    expect(await setting.all(stale, ['INSERT INTO orders VALUES (9, 1)'])).toEqual(['23514']);
+    expect(await setting.all(stale, deletes)).toEqual(['23503', 'DELETE 1']);
+    expect(await setting.all(owner, ['TABLE orders_2'])).toEqual(['SELECT 0']);
+  },
+);
+
 /** Returns random statements. Those for the owner change the schema, and may fail. */
 function script(seed: number): readonly (readonly ['owner' | 'stale', string])[] {
   const { random } = new SimWorld(seed);

@@ -13,7 +13,11 @@ import { SqlError, syntaxError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { InheritanceAction } from '../../../parser/ast/ast-partition.ts';
 import type { QualifiedName } from '../../../parser/ast/ast.ts';
-import { referencesToAncestors, verifyReference } from '../constraints/foreign-keys.ts';
+import {
+  referencesToAncestors,
+  updateReferencedTables,
+  verifyReference,
+} from '../constraints/foreign-keys.ts';
 import { inheritedTwice } from './inheritance-create.ts';
 import { fenceNewChild, requireTokenToDetach } from './inheritance-fencing.ts';
 import { changeTable, descendantsOf, link, tableWithId, unlink } from './inheritance-links.ts';
@@ -117,6 +121,8 @@ function* detach(
   const references = yield* referencesToAncestors(editor, child);
   yield* requireTokenToDetach(editor, parent, child.id);
   yield* unlink(editor, parent.id, child.id);
+  // The inherited foreign keys are the table's own now, so writers of the referenced tables must learn of them.
+  yield* updateReferencedTables(editor, child.foreignKeys, yield* tableWithId(editor, child.id));
   yield* propagateToChildren(editor);
   for (const { from, key } of references) {
     try {
