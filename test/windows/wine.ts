@@ -49,6 +49,8 @@ export function install(): void {
   env['npm_config_registry'] = run('npm', 'config', 'get', 'registry');
   const authorities = run('npm', 'config', 'get', 'cafile');
   if (fs.existsSync(authorities)) env['npm_config_cafile'] = windowsPathOf(authorities);
+  const extra = process.env['NODE_EXTRA_CA_CERTS'];
+  if (extra) env['NODE_EXTRA_CA_CERTS'] = windowsPathOf(path.resolve(extra));
   updateClone();
 }
 
