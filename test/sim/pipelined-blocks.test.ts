@@ -258,6 +258,51 @@ it.each([1, 2])('releases later locks before an unpredicted wait on node %i', as
   await simulated.run(run());
 });
 
+// The first statement changes the rows that the second locks. One of them has been locked ahead, and one is not free.
+it.each([
+  {
+    request: 'a scan',
+    held: 'id = 0 FOR UPDATE',
+    statements: [
+      'SELECT id FROM t WHERE g = 6 AND id <= (SELECT n FROM t WHERE g = 3 AND id = 0) * 2 - 1 FOR UPDATE',
+      'SELECT id FROM t WHERE g = 6 AND id >= 1 FOR UPDATE',
+    ],
+    ids: [0, 1],
+  },
+  {
+    request: 'a lookup of several keys',
+    held: 'id = 0 FOR UPDATE',
+    statements: [
+      'SELECT id FROM t WHERE g = 6 AND id IN ((SELECT n - 1 FROM t WHERE g = 3 AND id = 0), 1) FOR UPDATE',
+    ],
+    ids: [0, 1],
+  },
+  {
+    request: 'a stronger lock',
+    held: 'id = 1 FOR SHARE',
+    statements: [
+      'SELECT id FROM t WHERE g = 6 AND id = (SELECT n FROM t WHERE g = 3 AND id = 0) FOR UPDATE',
+      'SELECT id FROM t WHERE g = 6 AND id >= 1 FOR SHARE',
+    ],
+    ids: [1],
+  },
+])('releases the predicted part of $request before it waits', async ({ held, statements, ids }) => {
+  const { simulated, connect } = await start(1, 3);
+  const message = ['UPDATE t SET n = n + 1 WHERE g = 3 AND id = 0', ...statements].join(';');
+  const run = async (): Promise<void> => {
+    const [session, holder] = [await connect(3), await connect(1)];
+    await session.query(`SET reservation_timeout = 0; BEGIN; ${message}; ROLLBACK`);
+    // The look-ahead needs a snapshot.
+    await session.query('BEGIN; SELECT n FROM position');
+    await holder.query(`SET reservation_timeout = 0; BEGIN; SELECT FROM t WHERE g = 6 AND ${held}`);
+    const sent = session.query(message);
+    await simulated.sleep(100);
+    await holder.query('SELECT FROM t WHERE g = 6 AND id = 1 FOR UPDATE NOWAIT; ROLLBACK');
+    expect((await sent)[1]?.rows.map(Number)).toEqual(ids);
+  };
+  await simulated.run(run());
+});
+
 it.each(scaledSeeds(2))('reads one snapshot beside a later commit (seed %i)', async (seed) => {
   const nodes = seed % 2 === 0 ? 3 : 6;
   const { simulated, connect } = await start(seed, nodes);

@@ -111,8 +111,6 @@ export class TxnLocks implements LockRequests, AheadRequests {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
-    if (this.#hasAhead && !this.#holdsAll(keys, options.strength))
-      return thenMaybe(this.releaseAhead(), this.lock.bind(this, keys, table, options));
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
     const call: LockCall = { keys, wanted, table, options, rows: undefined, skipsValues: false };
     if (table === undefined) return this.#confirmAndLock(call);
@@ -137,10 +135,15 @@ export class TxnLocks implements LockRequests, AheadRequests {
     return this.rowsOf(call.wanted, values, call.options);
   }
 
-  #holdsAll(keys: readonly Key[], strength: LockStrength): boolean {
+  /**
+   * Releases the locks that were taken ahead, unless the request for these keys was predicted. Call this before
+   * `SpareLocks` learns of the request. Its predicted keys would otherwise stay locked while it waits for the others.
+   */
+  releaseAheadUnlessHeld(keys: readonly Key[], strength: LockStrength): MaybePromise<void> {
+    if (!this.#hasAhead) return undefined;
     const { locks } = this.#txn.footprint.grants;
-    for (const key of keys) if (!includes(locks.get(key), strength)) return false;
-    return true;
+    for (const key of keys) if (!includes(locks.get(key), strength)) return this.releaseAhead();
+    return undefined;
   }
 
   /** Call this before a request that may wait. Waiting with the locks of later rows could add a deadlock. */
