@@ -102,6 +102,11 @@ it('shows the mutant RANGE-1 also if its reader has noticed the loss of its majo
   expect(await play('RANGE-1', 14_638_385)).toEqual(broken);
 });
 
+it('keeps the rule RANGE-1 also if the election outlasts the waiting read', async () => {
+  const { play, intact } = REPLICAS['RANGE-1'];
+  expect(await play(undefined, 1_076_642)).toEqual(intact);
+});
+
 it.each(['CLOCK-2', 'TXN-9'] as const)(
   'shows the mutant %s also after uncovered latest reads',
   async (rule) => {

@@ -117,7 +117,10 @@ export const REPLICAS = {
       const firstValue = await stage.finish(first);
       // Until it has heard from a majority again, node 1 refuses reads at once.
       await stage.world.run(1000);
-      return [firstValue, await reader.run(read(101))];
+      // After a slow election, it has also refused the waiting read. The client then begins again.
+      const left =
+        firstValue === '58000' ? await reader.run('ROLLBACK', 'BEGIN', read(1)) : firstValue;
+      return [left, await reader.run(read(101))];
     }),
     intact: ['1', '1'],
     broken: ['0', '1'],
