@@ -123,7 +123,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       if (flushing instanceof Promise) return flushing;
       this.checkOwnWrites(table);
     }
-    const releasing = this.#createdLocks?.releaseAheadUnlessHeld(keys, options.strength);
+    const releasing = this.#createdLocks?.releaseAheadUnlessPredicted(keys, options.strength);
     if (releasing instanceof Promise) return releasing;
     if (table !== undefined && !this.#parents().tryAddWriter(table.tableId))
       return this.#queueAsWriter(table, options);

@@ -28,6 +28,8 @@ const STATEMENTS = {
     'UPDATE t SET n = t.n + u.n % 3 FROM t u WHERE u.g = $1 AND u.id = $2 AND t.g = 9 - $1 AND t.id = u.id',
   follow: `SELECT id FROM t WHERE g = 9 - $1 AND id BETWEEN $2 AND $2 + 1
     AND (SELECT sum(n) FROM t WHERE g = $1) % 2 = $2 % 2 ORDER BY id FOR UPDATE`,
+  followShare: `SELECT id FROM t WHERE g = 9 - $1 AND id BETWEEN $2 AND $2 + 1
+    AND (SELECT sum(n) FROM t WHERE g = $1) % 2 <> $2 % 2 ORDER BY id FOR SHARE`,
   take: `DELETE FROM t WHERE g = $1 AND id = (SELECT min(id) FROM t WHERE g = $1 AND id >= $2) RETURNING id`,
   put: 'INSERT INTO t VALUES ($1, $2, 0, 0) ON CONFLICT DO NOTHING',
   fail: 'UPDATE t SET n = n / (id - 5) WHERE g = $1 AND id > $2 + 3',
@@ -36,7 +38,16 @@ type Name = keyof typeof STATEMENTS;
 type Step = readonly [name: Name, g: number, id: number];
 const NAMES = Object.keys(STATEMENTS) as Name[];
 /** These often change the rows that a later one locks, so that its prediction is wrong. */
-const DEPENDENT: readonly Name[] = ['add', 'add', 'addAll', 'follow', 'follow', 'share', 'take'];
+const DEPENDENT: readonly Name[] = [
+  'add',
+  'add',
+  'addAll',
+  'follow',
+  'follow',
+  'followShare',
+  'share',
+  'take',
+];
 const FORMS = ['named', 'unnamed', 'message'] as const;
 type Form = (typeof FORMS)[number];
 
@@ -299,6 +310,29 @@ it.each([
     await simulated.sleep(100);
     await holder.query('SELECT FROM t WHERE g = 6 AND id = 1 FOR UPDATE NOWAIT; ROLLBACK');
     expect((await sent)[1]?.rows.map(Number)).toEqual(ids);
+  };
+  await simulated.run(run());
+});
+
+it.each([
+  ['SHARE', 'SHARE'],
+  ['KEY SHARE', 'NO KEY UPDATE'],
+  ['NO KEY UPDATE', 'KEY SHARE'],
+])('keeps only FOR %s of a row that was wrongly locked ahead FOR UPDATE', async (own, other) => {
+  const { simulated, connect } = await start(1, 3);
+  const message = `UPDATE t SET n = n + 1 WHERE g = 3 AND id = 0;
+    SELECT FROM t WHERE g = 6 AND id = (SELECT n - 1 FROM t WHERE g = 3 AND id = 0) FOR ${own};
+    SELECT FROM t WHERE g = 6 AND id = (SELECT n FROM t WHERE g = 3 AND id = 0) FOR UPDATE`;
+  const run = async (): Promise<void> => {
+    const [session, observer] = [await connect(3), await connect(1)];
+    await session.query(`SET reservation_timeout = 0; BEGIN; ${message}; ROLLBACK`);
+    await session.query('BEGIN; SELECT n FROM position');
+    await session.query(message);
+    const free = await observer.query(
+      `SELECT min(id) FROM (SELECT id FROM t WHERE g = 6 FOR ${other} SKIP LOCKED) s;
+      SELECT min(id) FROM (SELECT id FROM t WHERE g = 6 FOR UPDATE SKIP LOCKED) s`,
+    );
+    expect(free.map(({ rows }) => rows.join())).toEqual(['0', '2']);
   };
   await simulated.run(run());
 });

@@ -56,6 +56,10 @@ export class SpareLocks implements KvSpareLocks {
     }
   }
 
+  isAhead(key: Key): boolean {
+    return this.#ahead?.has(key) === true;
+  }
+
   /** Releases the unused locks of the next statements, up to this distance. Returns whether there was one. */
   releaseAhead(distanceMax: number): boolean {
     if (this.#ahead === undefined) return false;

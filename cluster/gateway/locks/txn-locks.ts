@@ -69,7 +69,7 @@ type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
     readonly followerReads: Pick<FollowerReads, 'isLocal'>;
     readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
-    readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'releaseAhead'>;
+    readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'isAhead' | 'releaseAhead'>;
     readonly avoidance: { excludesWriters(keys: readonly Key[]): boolean };
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
@@ -139,10 +139,15 @@ export class TxnLocks implements LockRequests, AheadRequests {
    * Releases the locks that were taken ahead, unless the request for these keys was predicted. Call this before
    * `SpareLocks` learns of the request. Its predicted keys would otherwise stay locked while it waits for the others.
    */
-  releaseAheadUnlessHeld(keys: readonly Key[], strength: LockStrength): MaybePromise<void> {
+  releaseAheadUnlessPredicted(keys: readonly Key[], strength: LockStrength): MaybePromise<void> {
     if (!this.#hasAhead) return undefined;
-    const { locks } = this.#txn.footprint.grants;
-    for (const key of keys) if (!includes(locks.get(key), strength)) return this.releaseAhead();
+    const { footprint, spareLocks } = this.#txn;
+    for (const key of keys) {
+      const held = footprint.grants.locks.get(key);
+      // A stronger lock was predicted for a later request, which may never come.
+      const isPredicted = spareLocks.isAhead(key) ? held === strength : includes(held, strength);
+      if (!isPredicted) return this.releaseAhead();
+    }
     return undefined;
   }
 
