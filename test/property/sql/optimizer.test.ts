@@ -16,7 +16,6 @@ import { Setting } from '../../sim/setting.ts';
 import type { Text } from '../../support/sql-arbitraries.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
-import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const RUNS = scaledRuns(80);
@@ -76,7 +75,7 @@ function subquery(outer: string): Text {
 
 const join = any('JOIN', 'LEFT JOIN', 'RIGHT JOIN', 'FULL JOIN');
 const sides = any('a.id = b.id', 'a.id = b.id', 'a.x = b.id', 'a.u = b.u', 'a.id = b.x');
-const QUERIES = fc.sample(
+const RANDOM_QUERIES = fc.sample(
   fc.oneof(
     sql`SELECT ${any('id', 'id, x', 'y, s', 'n', 'u, id', '*')} FROM a WHERE ${condition('a')}`,
     sql`SELECT id, z FROM a WHERE ${condition('a')} ORDER BY id ${any('', 'DESC')} LIMIT 40`,
@@ -93,6 +92,16 @@ const QUERIES = fc.sample(
   ),
   { numRuns: RUNS },
 );
+/** A random sample can miss a kind of plan, so each kind also has a fixed query. */
+const QUERY_BY_PLAN = {
+  'Index Only Scan': 'SELECT a.id, b.id FROM a JOIN b ON a.id = b.x',
+  BitmapOr: 'SELECT y, s FROM a WHERE y = 15 OR u = 25',
+  BitmapAnd: 'SELECT id, z FROM a WHERE x = 4 AND y IN (17, 1)',
+  'Merge Join': 'SELECT a.id, b.id FROM a JOIN b ON a.id = b.id',
+  'Group Aggregate': 'SELECT x, count(*) FROM a GROUP BY 1 ORDER BY 1 LIMIT 9',
+  '(hashed)': 'SELECT id, x IN (SELECT c.id FROM b c WHERE c.z + 1 = b.z) FROM b',
+};
+const QUERIES = [...RANDOM_QUERIES, ...Object.values(QUERY_BY_PLAN)];
 
 async function ask(session: Session, text: string): Promise<string> {
   const sink = new CollectingSink(() => session.format());
@@ -141,17 +150,8 @@ describe('the optimizer', () => {
   it('does not change results in a single range, with every kind of plan', async () => {
     const session = await makeHarness({ isAsync: true, batchRows: 50 }).open();
     await compare((text) => ask(session, text), 'ANALYZE');
-    let plans = '';
-    for (const query of QUERIES) plans += await ask(session, `EXPLAIN ${query}`);
-    const kinds = [
-      'Index Only Scan',
-      'BitmapOr',
-      'BitmapAnd',
-      'Merge Join',
-      'Group Aggregate',
-      '(hashed)',
-    ];
-    for (const kind of kinds) expectEnoughCases(plans.split(kind).length - 1);
+    for (const [kind, query] of Object.entries(QUERY_BY_PLAN))
+      expect(await ask(session, `EXPLAIN ${query}`)).toContain(kind);
   });
 
   it('does not change results without statistics', async () => {
