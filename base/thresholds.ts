@@ -4,7 +4,7 @@
  * the thresholds in random combinations, so that a few rows take the paths that are meant for millions.
  *
  * Declare a threshold next to the code that it controls, and read its `value` at each use. Never copy the value while a
- * module loads. `test/thresholds` checks that, and that no such number is a plain constant.
+ * module loads. `test/thresholds` checks that.
  */
 
 export interface Threshold {

@@ -49,7 +49,7 @@ export class RawClient {
 
   private constructor(socket: net.Socket) {
     this.#socket = socket;
-    socket.on('data', (chunk) => this.#onData(chunk));
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     const onEnd = (): void => {
       this.#isClosed = true;
       socket.end();

@@ -3,7 +3,15 @@
  * They are named as in sql/catalog/releases/additions.ts.
  */
 import path from 'node:path';
-import ts from 'typescript';
+import {
+  API,
+  type Checker,
+  ModuleKind,
+  type Symbol,
+  SymbolFlags,
+  type Type,
+  TypeFlags,
+} from 'typescript/sync';
 import { must } from '../../base/assert.ts';
 
 const ROOTS = [
@@ -24,18 +32,19 @@ export type FieldLister = (
   isLeaf?: (name: string) => boolean,
 ) => string[];
 
+/** Starts the compiler in a child process, which ends with this process. */
 export function storedFieldsOf(root: string): FieldLister {
-  const program = ts.createProgram(
+  const program = new API({ cwd: root }).createProgram(
     ROOTS.map(([, file]) => path.join(root, file)),
     {
       strict: true,
       lib: ['lib.es2015.d.ts'],
       types: [],
-      module: ts.ModuleKind.Preserve,
+      module: ModuleKind.Preserve,
       allowImportingTsExtensions: true,
     },
   );
-  const checker = program.getTypeChecker();
+  const checker = program.getProject().checker;
   const types = ROOTS.map(([, file, name]) => {
     const source = must(program.getSourceFile(path.join(root, file)), `${file} is missing`);
     const exported = checker.getExportsOfModule(must(checker.getSymbolAtLocation(source)));
@@ -50,31 +59,31 @@ export function storedFieldsOf(root: string): FieldLister {
 }
 
 function fieldsIn(
-  checker: ts.TypeChecker,
-  roots: readonly ts.Type[],
+  checker: Checker,
+  roots: readonly Type[],
   isLeaf: (name: string) => boolean,
 ): string[] {
   const names = new Set<string>();
-  const visited = new Map<ts.Type, Set<string>>();
-  const visitField = (name: string, property: ts.Symbol): void => {
+  const visited = new Map<Type, Set<string>>();
+  const visitField = (name: string, property: Symbol): void => {
     names.add(name);
     if (isLeaf(name) || OPAQUE.has(property.name) || property.name === 'kind') return;
     const type = checker.getTypeOfSymbol(property);
     for (const value of literalsOf(type)) names.add(`${name}=${value}`);
     visit(type, property.name);
   };
-  const visit = (type: ts.Type, holder: string): void => {
+  const visit = (type: Type, holder: string): void => {
     const holders = visited.get(type) ?? new Set();
     if (holders.has(holder)) return;
     visited.set(type, holders.add(holder));
-    if (type.isUnion()) for (const each of type.types) visit(each, holder);
-    else if ((type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection)) !== 0) {
+    if (type.isUnionType()) for (const each of type.getTypes()) visit(each, holder);
+    else if ((type.flags & (TypeFlags.Object | TypeFlags.Intersection)) !== 0) {
       const element = type.getNumberIndexType() ?? type.getStringIndexType();
       if (element === undefined) visitObject(type, holder);
       else visit(element, holder);
     }
   };
-  const visitObject = (type: ts.Type, holder: string): void => {
+  const visitObject = (type: Type, holder: string): void => {
     const kind = type.getProperty('kind');
     const kinds = kind === undefined ? [] : literalsOf(checker.getTypeOfSymbol(kind));
     const fields = type.getProperties().filter(isData);
@@ -84,14 +93,14 @@ function fieldsIn(
     }
   };
   for (const type of roots) visit(type, '');
-  return [...names];
+  return [...names].sort();
 }
 
-function literalsOf(type: ts.Type): string[] {
-  const alternatives = type.isUnion() ? type.types : [type];
-  return alternatives.flatMap((each) => (each.isStringLiteral() ? each.value : []));
+function literalsOf(type: Type): string[] {
+  const alternatives = type.isUnionType() ? type.getTypes() : [type];
+  return alternatives.flatMap((each) => (each.isStringLiteralType() ? each.value : []));
 }
 
-function isData({ flags, name }: ts.Symbol): boolean {
-  return (flags & ts.SymbolFlags.Method) === 0 && !name.includes('@');
+function isData({ flags, name }: Symbol): boolean {
+  return (flags & SymbolFlags.Method) === 0 && !name.includes('@');
 }

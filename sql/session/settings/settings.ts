@@ -668,6 +668,7 @@ export function privilegesKey({ user, isRowSecurityOn, serverVersion }: Reader):
   return `${user.isSuperuser ? '' : user.oid}${isRowSecurityOn ? '' : ' all rows'} ${serverVersion}`;
 }
 
+/** Not a threshold, because the cache outlives a simulation. */
 const SHARED_PATHS_MAX = 1000;
 const SHARED_PATH_LENGTH_MAX = threshold('settings.SHARED_PATH_LENGTH_MAX', 4096, 4);
 const sharedPaths = new Map<string, readonly string[]>();

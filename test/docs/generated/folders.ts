@@ -163,7 +163,7 @@ export const FOLDERS: Readonly<Record<string, string>> = {
   'test/soak': 'long runs on fresh seeds',
   'test/sql-checker': 'the checker of strict serializability at the SQL level',
   'test/support': 'shared test code',
-  'test/thresholds': 'the check that the simulator can shrink every size',
+  'test/thresholds': 'checks of how thresholds are declared and read',
   'test/unit': 'unit tests',
   'test/windows': 'the tests on Windows',
 };

@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import ts from 'typescript';
+import { type ESTree, parseSync } from 'rolldown/utils';
 import { must } from '../../../base/assert.ts';
 import { ROOT } from '../../support/project-root.ts';
 
@@ -17,19 +17,25 @@ export const SOURCE_FILES: readonly string[] = ['base', 'src', 'sql', 'storage',
       .map((name) => `${dir}/${name.replaceAll(path.sep, '/')}`),
 );
 
-type Scope = ReadonlyMap<string, ts.Expression>;
+type Scope = ReadonlyMap<string, ESTree.Node>;
 
-const OPERATORS: Partial<Record<ts.SyntaxKind, (a: number, b: number) => number>> = {
-  [ts.SyntaxKind.PlusToken]: (a, b) => a + b,
-  [ts.SyntaxKind.MinusToken]: (a, b) => a - b,
-  [ts.SyntaxKind.AsteriskToken]: (a, b) => a * b,
-  [ts.SyntaxKind.SlashToken]: (a, b) => a / b,
-  [ts.SyntaxKind.AsteriskAsteriskToken]: (a, b) => a ** b,
-  [ts.SyntaxKind.LessThanLessThanToken]: (a, b) => a << b,
+const OPERATORS: Partial<Record<ESTree.BinaryOperator, (a: number, b: number) => number>> = {
+  '+': (a, b) => a + b,
+  '-': (a, b) => a - b,
+  '*': (a, b) => a * b,
+  '/': (a, b) => a / b,
+  '**': (a, b) => a ** b,
+  '<<': (a, b) => a << b,
 };
 
 export function readSource(file: string): string {
   return fs.readFileSync(path.join(ROOT, file), 'utf8');
+}
+
+export function parseSource(text: string): ESTree.Program {
+  const { program, errors } = parseSync('source.ts', text, { preserveParens: false });
+  if (errors[0] !== undefined) throw new SyntaxError(errors[0].message);
+  return program;
 }
 
 /**
@@ -43,7 +49,7 @@ export function evaluate(file: string, expression: string): number {
     if (match === undefined) throw new Error('no source file has this name');
     if (matches.length > 1) throw new Error(`the file name is ambiguous: ${matches.join(', ')}`);
     const scope = constantsOf(`${readSource(match)}\nconst $result = ${expression};`);
-    return numberOf(ts.factory.createIdentifier('$result'), scope);
+    return numberOf(must(scope.get('$result')), scope);
   } catch (error) {
     throw new Error(`cannot evaluate ${expression} in ${file}: ${(error as Error).message}`, {
       cause: error,
@@ -52,66 +58,58 @@ export function evaluate(file: string, expression: string): number {
 }
 
 function constantsOf(text: string): Scope {
-  const { statements } = ts.createSourceFile('source.ts', text, ts.ScriptTarget.Latest);
-  return new Map(
-    statements
-      .filter(ts.isVariableStatement)
-      .flatMap(({ declarationList }) => [...declarationList.declarations])
-      .flatMap(({ name, initializer }) =>
-        ts.isIdentifier(name) && initializer !== undefined
-          ? [[name.text, initializer] as const]
-          : [],
-      ),
-  );
+  const scope = new Map<string, ESTree.Node>();
+  for (const statement of parseSource(text).body) {
+    const node = statement.type === 'ExportNamedDeclaration' ? statement.declaration : statement;
+    if (node?.type !== 'VariableDeclaration') continue;
+    for (const { id, init } of node.declarations)
+      if (id.type === 'Identifier' && init !== null) scope.set(id.name, init);
+  }
+  return scope;
 }
 
-function numberOf(expression: ts.Expression, scope: Scope): number {
+function numberOf(expression: ESTree.Node, scope: Scope): number {
   const node = resolve(expression, scope);
-  if (ts.isNumericLiteral(node)) return Number(node.text);
-  if (ts.isBinaryExpression(node)) {
-    const apply = OPERATORS[node.operatorToken.kind];
+  if (node.type === 'Literal' && typeof node.value === 'number') return node.value;
+  if (node.type === 'BinaryExpression') {
+    const apply = OPERATORS[node.operator];
     if (apply !== undefined) return apply(numberOf(node.left, scope), numberOf(node.right, scope));
   }
-  throw new Error(`a ${ts.SyntaxKind[node.kind]} is not a constant number`);
+  throw new Error(`a ${node.type} is not a constant number`);
 }
 
 /** Follows names and member accesses to the expression that defines the value. */
-function resolve(node: ts.Expression, scope: Scope): ts.Expression {
-  if (
-    ts.isParenthesizedExpression(node) ||
-    ts.isAsExpression(node) ||
-    ts.isSatisfiesExpression(node)
-  ) {
+function resolve(node: ESTree.Node, scope: Scope): ESTree.Node {
+  if (node.type === 'TSAsExpression' || node.type === 'TSSatisfiesExpression')
     return resolve(node.expression, scope);
-  }
-  if (ts.isIdentifier(node)) {
-    const value = scope.get(node.text);
-    if (value === undefined) throw new Error(`the file has no top-level constant ${node.text}`);
+  if (node.type === 'Identifier') {
+    const value = scope.get(node.name);
+    if (value === undefined) throw new Error(`the file has no top-level constant ${node.name}`);
     return resolve(value, scope);
   }
-  if (ts.isCallExpression(node) && (node.expression as ts.Identifier).text === 'threshold')
+  if (node.type === 'CallExpression' && nameOf(node.callee) === 'threshold')
     return resolve(must(node.arguments[1]), scope);
-  if (ts.isPropertyAccessExpression(node) && node.name.text === 'usual')
-    return resolve(node.expression, scope);
-  if (ts.isPropertyAccessExpression(node)) return member(node.expression, node.name.text, scope);
-  if (ts.isElementAccessExpression(node)) {
-    return member(node.expression, numberOf(node.argumentExpression, scope), scope);
-  }
-  return node;
+  if (node.type !== 'MemberExpression') return node;
+  const key = node.computed ? numberOf(node.property, scope) : node.property.name;
+  const owner = resolve(node.object, scope);
+  return key === 'usual' ? owner : resolve(member(owner, key), scope);
 }
 
-function member(of: ts.Expression, key: string | number, scope: Scope): ts.Expression {
-  const owner = resolve(of, scope);
-  let value: ts.Expression | undefined;
-  if (ts.isArrayLiteralExpression(owner)) {
-    const { elements } = owner;
-    value =
-      key === 'length' ? ts.factory.createNumericLiteral(elements.length) : elements[Number(key)];
-  } else if (ts.isObjectLiteralExpression(owner)) {
+function member(owner: ESTree.Node, key: string | number): ESTree.Node {
+  let value: ESTree.Node | undefined;
+  if (owner.type === 'ArrayExpression') {
+    const { elements, start, end } = owner;
+    if (key === 'length') return { type: 'Literal', value: elements.length, raw: null, start, end };
+    value = elements[Number(key)] ?? undefined;
+  } else if (owner.type === 'ObjectExpression') {
     value = owner.properties
-      .filter(ts.isPropertyAssignment)
-      .find(({ name }) => ts.isIdentifier(name) && name.text === key)?.initializer;
+      .filter((each) => each.type === 'Property')
+      .find((each) => nameOf(each.key) === key)?.value;
   }
   if (value === undefined) throw new Error(`the constant has no member ${key}`);
-  return resolve(value, scope);
+  return value;
+}
+
+export function nameOf(node: ESTree.Node): string | undefined {
+  return node.type === 'Identifier' ? node.name : undefined;
 }

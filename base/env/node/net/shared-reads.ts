@@ -5,8 +5,7 @@
  *
  * The `onread` option avoids this, but is available only for outgoing sockets. So the connection is moved to a second
  * `net.Socket` through undocumented internals: the `handle` option, which Node.js's own servers use, and the fields
- * `_handle` and `_server`. Node.js 20 to 24 have them. If one is missing, the original socket is used, which is slower
- * but still correct.
+ * `_handle` and `_server`. If one is missing, the original socket is used, which is slower but still correct.
  */
 import net from 'node:net';
 
@@ -50,7 +49,8 @@ export function socketOn(
 ): net.Socket {
   const options = {
     ...stream,
-    handle,
+    // The declared type names only the documented kind of handle.
+    handle: handle as net.BoundSocket,
     onread: {
       buffer: shared,
       callback: (length: number, buffer: Uint8Array): boolean => {
