@@ -79,7 +79,8 @@ module.exports = {
       name: 'bench-is-imported-by-its-command-only',
       severity: 'error',
       from: {
-        pathNot: '^(bench/|test/|src/bin/(cli/bench-commands|commands/connect/bench-cluster)\\.ts)',
+        pathNot:
+          '^(bench/|test/|src/bin/(cli/(bench-commands|project-benchmarks)|commands/connect/bench-cluster)\\.ts)',
       },
       to: { path: '^bench/' },
     },

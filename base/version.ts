@@ -6,7 +6,7 @@ export const RELEASE_VERSION = 8;
 
 /**
  * The name of this release, wherever the product reports it. The last number counts releases that change neither the
- * format nor the protocol. npm needs a copy in package.json, and the build fails if that differs.
+ * format nor the protocol. npm needs a copy in package.json, and a test fails if that differs.
  */
 export const PACKAGE_VERSION = `0.${RELEASE_VERSION}.0`;
 

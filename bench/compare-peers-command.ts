@@ -50,11 +50,14 @@ export async function runComparePeersCommand(
   const isTarget = (word: string): boolean => names.some((name) => selects(word, name));
   if (selection !== undefined && !selection.split(',').every(isTarget)) {
     const problem = `unknown command or benchmark target '${selection}'`;
-    throw new UsageError(problem + didYouMean(selection, [...commands, ...names]), 'quorate bench');
+    throw new UsageError(
+      problem + didYouMean(selection, [...commands, ...names]),
+      'npm run bench --',
+    );
   }
   const only = chosen.only ?? selection;
   const groups = chosen.baseline === undefined ? GROUPS : againstBuild(chosen.baseline);
-  return runAndReport(groups, { ...chosen, only }, ['bench', 'bars', ...args]);
+  return runAndReport(groups, { ...chosen, only }, ['bench', 'compare-peers', ...args]);
 }
 
 function againstBuild(dir: string): Group[] {

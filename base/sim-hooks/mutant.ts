@@ -2,9 +2,6 @@
  * Mutation testing of the protocol. The simulator can break each of these rules on purpose to verify that its checkers
  * notice. A rule whose mutant survives is not tested. The code that enforces a rule calls `isBroken` and skips the
  * enforcement if it returns true.
- *
- * Call `isBroken` in the condition itself, not through a wrapper. The build replaces each call with `false` in the
- * scripts of the node and `quorate/testing`, and removes the branch (build-scripts.mjs).
  */
 import { mutantState } from './mutant-state.ts';
 

@@ -39,7 +39,7 @@ const V8_FLAGS = [
 ];
 const OUTPUT_BYTES_MAX = 256 << 20;
 
-/** Measures the named workloads in a new process, which runs the measure.ts that was built in `root`. */
+/** Measures the named workloads in a new process, which runs the sources in `root`. */
 export async function measureCosts(
   names: readonly string[],
   root = packageRoot(),
@@ -48,7 +48,7 @@ export async function measureCosts(
 }
 
 async function runMeasurement(options: readonly string[], root = packageRoot()): Promise<unknown> {
-  const args = [...V8_FLAGS, path.join(root, 'dist/bench/cost/measure.js'), ...options];
+  const args = [...V8_FLAGS, path.join(root, 'bench/cost/measure.ts'), ...options];
   const run = promisify(execFile)(process.execPath, args, { maxBuffer: OUTPUT_BYTES_MAX });
   return JSON.parse((await run).stdout);
 }

@@ -103,7 +103,7 @@ async function alternate<Result>(
   const results = new Map(sides.map((side): [Side, Result[]] => [side, []]));
   for (const side of Array.from({ length: repeat }, () => sides).flat()) {
     const program = `
-      const { ${probe} } = await import(${JSON.stringify(urlInDist('bench/embedded/probe.js'))});
+      const { ${probe} } = await import(${JSON.stringify(urlOf('bench/embedded/probe.ts'))});
       const result = await ${probe}(...${JSON.stringify([side, ...args])});
       process.stdout.write('result ' + JSON.stringify(result) + '\\n', () => process.exit(0));`;
     const output = await runProgram(process.execPath, ['--input-type=module', '--eval', program]);
@@ -113,7 +113,7 @@ async function alternate<Result>(
 }
 
 function quorate(name: string, nodes: number): Side {
-  return { name, url: urlInDist('src/testing/entry.js'), nodes };
+  return { name, url: urlOf('dist/src/testing/entry.js'), nodes };
 }
 
 /** Returns no side if PGlite is not installed. */
@@ -123,8 +123,8 @@ function pglite(): Side[] {
   return url === undefined ? [] : [{ name: 'PGlite', url, nodes: undefined }];
 }
 
-function urlInDist(file: string): string {
-  return pathToFileURL(path.join(packageRoot(), 'dist', file)).href;
+function urlOf(file: string): string {
+  return pathToFileURL(path.join(packageRoot(), file)).href;
 }
 
 /**

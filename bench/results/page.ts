@@ -35,7 +35,7 @@ function describe(run: TargetsResult): string {
 commit    ${commitOf(run)}
 machine   ${machine.cpus} cores (${machine.cpuModel}), ${Math.round(machine.memoryBytes / 2 ** 30)} GiB, ${machine.os}
 versions  Node.js ${machine.node.slice(1)}, ${versions.join(', ')}
-command   quorate ${run.command.join(' ')}
+command   npm run bench -- ${run.command.slice(1).join(' ')}
 minutes   ${run.minutes ?? 'unknown'}
 \`\`\``;
 }

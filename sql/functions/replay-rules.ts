@@ -1,5 +1,5 @@
 /**
- * How each built-in function that is not immutable relates to the snapshot and to a replay (TXN-13). The build fails if
+ * How each built-in function that is not immutable relates to the snapshot and to a replay (TXN-13). A test fails if
  * such a function is missing here. When in doubt, declare `SAFE_CHOICE`.
  *
  * A rule takes effect when its function is called, so a user-defined function inherits the rules of what it calls.

@@ -1,4 +1,5 @@
 /** The program of a worker process, which evaluates offloaded calls one at a time (call-pool.ts). */
+import './entries/module-loading.ts';
 import fs from 'node:fs';
 import process from 'node:process';
 import { Worker } from 'node:worker_threads';

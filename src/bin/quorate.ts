@@ -1,58 +1,9 @@
 #!/usr/bin/env node
-/**
- * The command-line entry point: `quorate demo | start | sql | ...`. The commands are defined in cli/. This file runs the
- * selected one, and turns a `QuorateError` into a short message and an exit code.
- */
+/** The entry point of the `quorate` program. The rest is imported late, so that it is cached and source-mapped. */
+import './entries/require-node.mjs';
+import './entries/module-loading.ts';
 import process from 'node:process';
-import { QuorateError } from '../../base/errors.ts';
-import { parseCommandLine } from './cli/command-line.ts';
-import { UsageError } from '../app/flags/flag-parser.ts';
-import { GROUP_AND_OTHERS } from '../app/host/directory/data-directory.ts';
-import { traceTranslator } from '../app/host/source-lines.ts';
 
-/** The exit status that a shell reports for a process killed by SIGPIPE. */
-const SIGPIPE_EXIT_CODE = 141;
-
-/** The commands that create files in data directories. */
-const WRITES_DATA = ['demo', 'start', 'node', 'drain', 'rebuild', 'accept-loss', 'recover'];
-
-async function main(): Promise<number> {
-  const args = process.argv.slice(2);
-  const [name = ''] = args;
-  ignoreBrokenPipes(name);
-  if (WRITES_DATA.includes(name)) process.umask(GROUP_AND_OTHERS);
-  try {
-    return await parseCommandLine(args).run();
-  } catch (error) {
-    // Expected failures print only their message. Any other error is a bug, and shows its stack trace.
-    if (!(error instanceof QuorateError)) throw error;
-    process.stderr.write(`quorate: ${error.message}\n`);
-    return error instanceof UsageError ? error.exitCode : 1;
-  }
-}
-
-/**
- * Ignores a closed output pipe, as in `quorate … | head`, and a closed terminal, so that a command is not left half
- * done. Only the simulator exits, because printing is all that it does.
- */
-function ignoreBrokenPipes(name: string): void {
-  for (const stream of [process.stdout, process.stderr]) {
-    stream.on('error', (error: NodeJS.ErrnoException) => {
-      const isHungUp = error.code === 'EIO' && stream.isTTY;
-      if (error.code !== 'EPIPE' && !isHungUp) throw error;
-      if (name === 'sim') process.exit(SIGPIPE_EXIT_CODE);
-    });
-  }
-}
-
-/** Node.js prints an uncaught error after this listener has run. */
-function translateUncaughtErrors(): void {
-  const translate = traceTranslator();
-  process.on('uncaughtExceptionMonitor', (error: unknown) => {
-    if (error instanceof Error && error.stack !== undefined)
-      Reflect.set(error, 'stack', translate(error.stack));
-  });
-}
-
-translateUncaughtErrors();
-process.exitCode = await main();
+void import('./main.ts').then(async ({ main }) => {
+  process.exitCode = await main(process.argv.slice(2));
+});

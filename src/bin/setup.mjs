@@ -1,118 +1,39 @@
-// Makes a fresh clone runnable: installs the locked packages and compiles, each only if its inputs have changed. It is
-// plain JavaScript because it runs before the compiler is installed. `npm start`, `npm test`, `npm pack` and other
-// scripts run it first.
-//
-// npm also runs it with `--compile` after installing a clone's dependencies. The hook for that is `preprepare`, because
-// npm warns every user of a package that has a `prepare` script. `--cache` only writes the bytecode caches, for an
-// installation in which the program itself cannot write.
-import { execSync, spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+// Makes a fresh clone runnable: installs the locked packages and builds, each only if its inputs have changed. It is
+// plain JavaScript, so that an old Node.js gets as far as the check of its version.
+import './entries/require-node.mjs';
+import { execSync } from 'node:child_process';
+import { globSync, statSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { fileURLToPath, pathToFileURL } from 'node:url';
 
-const WARM_UP_MAX_MS = 120_000;
-const NO_COMPILER = 'the development packages are not installed (npm install --include=dev)';
+const INSTALLED = 'node_modules/.package-lock.json';
+/** The last file that the build writes. */
+const BUILT = 'dist/src/app/console/page/replay.js';
+const SOURCES = ['{base,src,sql,storage,cluster,bench}/**', '*.json', 'rolldown.config.ts'];
 
-const root = fileURLToPath(new URL('../..', import.meta.url));
-if (process.argv[2] === '--cache') {
-  makeCaches();
-  process.exit(0);
+process.chdir(path.join(import.meta.dirname, '../..'));
+if (newest('package-lock.json') > newest(INSTALLED)) {
+  run(
+    'installing packages',
+    'npm install --no-save --include=dev --no-audit --no-fund --loglevel=error',
+  );
+}
+if (newest(SOURCES) > newest(BUILT)) {
+  run('building', 'node node_modules/rolldown/bin/cli.mjs --config --logLevel=warn');
 }
 
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (major < 20 || (major === 20 && minor < 19)) {
-  fail(`Quorate needs Node 20.19 or newer; this is ${process.version}.`);
-}
-
-const modules = path.join(root, 'node_modules');
-const installed = path.join(modules, '.package-lock.json');
-const isInstalling = process.argv[2] === '--compile';
-if (!isInstalling && newest([path.join(root, 'package-lock.json')]) > newest([installed])) {
-  print('installing packages ...');
-  run('npm install --no-save --no-audit --no-fund --loglevel=error');
-}
-
-const hasCompiler = existsSync(path.join(modules, 'rolldown'));
-if (isInstalling && !hasCompiler) {
-  print(`skipped compiling: ${NO_COMPILER}`);
-  process.exit(0);
-}
-
-const stamp = path.join(root, 'dist', '.built');
-const parts = [
-  'base',
-  'src',
-  'sql',
-  'storage',
-  'cluster',
-  'bench',
-  'test/chaos',
-  'test/ci',
-  'test/clients/applications',
-  'test/clients/run',
-  'test/data-files',
-  'test/fuzz',
-  'test/heap',
-  'test/hosts',
-  'test/progress',
-  'test/releases',
-  'test/screens',
-  'test/soak',
-  'test/sql-checker',
-  'test/support',
-];
-const sources = parts.map((dir) => path.join(root, dir));
-const configs = ['tsconfig.json', 'tsconfig.build.json', 'package.json', 'package-lock.json'];
-if (newest([...sources, ...configs.map((file) => path.join(root, file))]) > newest([stamp])) {
-  if (!hasCompiler) fail(`cannot compile: ${NO_COMPILER}`);
-  print('compiling ...');
-  const { buildAll } = await import('../build/build.mjs');
-  await buildAll(root).catch((error) => fail(error.message));
-  writeFileSync(stamp, '');
-}
-makeCaches();
-
-/** Builds the bytecode caches. They only speed up startup, so a failure here is not fatal. */
-function makeCaches() {
-  const file = path.join(root, 'dist', 'src', 'bin', 'warm-up.js');
-  if (!existsSync(file)) return;
-  const program = `await (await import(${JSON.stringify(pathToFileURL(file))})).makeCaches();`;
-  const { status } = spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
-    stdio: ['ignore', 2, 2],
-    timeout: WARM_UP_MAX_MS,
-  });
-  if (status !== 0) print('could not write the bytecode cache: startup will be slower');
-}
-
-/** Returns the latest modification time under the paths, in milliseconds, or 0 if none of them exists. */
-function newest(paths) {
-  let latest = 0;
-  for (const each of paths) {
-    if (!existsSync(each)) continue;
-    const stat = statSync(each);
-    latest = Math.max(latest, stat.mtimeMs);
-    if (stat.isDirectory()) {
-      latest = Math.max(latest, newest(readdirSync(each).map((name) => path.join(each, name))));
-    }
-  }
-  return latest;
+/** Returns the latest modification time of the matching files and folders, or 0 if there is none. */
+function newest(patterns) {
+  return Math.max(0, ...globSync(patterns).map((file) => statSync(file).mtimeMs));
 }
 
 /** Uses a shell, because on Windows npm is a batch file. */
-function run(command) {
+function run(activity, command) {
+  process.stderr.write(`quorate: ${activity} ...\n`);
   try {
-    execSync(command, { cwd: root, stdio: ['ignore', 2, 2] });
-  } catch (error) {
-    fail(`"${command}" failed (${error.code ?? error.signal ?? `exit code ${error.status}`}).`);
+    execSync(command, { stdio: ['ignore', 2, 2] });
+  } catch {
+    process.stderr.write(`quorate: "${command}" failed\n`);
+    process.exit(1);
   }
-}
-
-function print(text) {
-  process.stderr.write(`quorate: ${text}\n`);
-}
-
-function fail(text) {
-  print(text);
-  process.exit(1);
 }

@@ -2,8 +2,8 @@
  * A loopback TCP listener through which real drivers connect to an in-memory cluster. Neither the listener nor its
  * sockets keep the process alive. The driver's own socket does that while it is in use.
  */
-import type net from 'node:net';
 import { createRequire } from 'node:module';
+import type net from 'node:net';
 import { USER } from './connection.ts';
 import { RealTimer } from './real-time.ts';
 import type { RelayTarget } from './relay.ts';
@@ -15,15 +15,16 @@ const CATCH_UP_MAX_MS = 1000;
 /** Real-time limit for a driver to notice a closed connection. An idle psql, for example, never reads its socket. */
 const DISCONNECT_MAX_MS = 250;
 
+/** Loads `node:net` on first use, because most tests never open a port. */
+const network = (): typeof net => createRequire(import.meta.url)('node:net') as typeof net;
+
 export class DriverListener {
   url = '';
   readonly #server: net.Server;
   readonly #relays = new Set<Relay>();
 
   constructor(way: () => Promise<RelayTarget>) {
-    // Load `node:net` lazily, because most tests never open a port.
-    const { createServer } = createRequire(import.meta.url)('node:net') as typeof net;
-    this.#server = createServer({ noDelay: true }, (socket) => {
+    this.#server = network().createServer({ noDelay: true }, (socket) => {
       const relay = new Relay(socket.unref(), {
         resolveTarget: way,
         translate: (bytes) => this.#translate(bytes),
@@ -35,7 +36,10 @@ export class DriverListener {
   }
 
   listenOnAnyPort(): this {
-    this.url = urlOf(listenSync(this.#server));
+    // With a host and a port, `listen` would bind asynchronously.
+    const handle = new (network().BoundSocket)({ host: HOST });
+    this.url = urlOf(handle.address().port);
+    this.#server.listen({ handle, backlog: BACKLOG });
     return this;
   }
 
@@ -105,26 +109,4 @@ export class DriverListener {
 
 function urlOf(port: number): string {
   return `postgres://${USER}@${HOST}:${port}/${USER}`;
-}
-
-/**
- * Listens on the loopback address and returns the port synchronously. The public `listen` resolves a given host
- * asynchronously, even an IP address, so the port would be known only later. This calls the internal `_listen2`
- * instead, which Node.js keeps for compatibility. Bun lacks it, but its `listen` is synchronous.
- */
-function listenSync(server: net.Server): number {
-  const { _listen2: listen } = server as {
-    _listen2?: (address: string, port: number, family: number, backlog: number) => void;
-  };
-  // The error event arrives asynchronously. Ignore it, and detect failure below from the missing address.
-  server.on('error', () => undefined);
-  if (listen === undefined) server.listen({ host: HOST, port: 0, backlog: BACKLOG });
-  else listen.call(server, HOST, 0, 4, BACKLOG);
-  const address = server.address();
-  if (address === null || typeof address === 'string') {
-    throw new Error(
-      `cannot open a port of ${HOST} on first use; pass the option port: 0 to open it at the start`,
-    );
-  }
-  return address.port;
 }

@@ -1,6 +1,6 @@
 /**
- * The globals that test environments replace or remove, as the runtime itself defines them. The build makes the whole
- * script of `quorate/testing` use these, including its libraries (build-scripts.mjs).
+ * The globals that test environments replace or remove, as the runtime itself defines them. The build makes all of
+ * Quorate's code use these (rolldown.config.ts).
  *
  * Classes that the test sees, such as `Date`, `Error` and `Array`, are not listed. They must be the test's own.
  */

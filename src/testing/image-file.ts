@@ -59,8 +59,8 @@ const IMAGE_BYTES_MAX = 1 << 30;
 const KEYS_END = '\u0100';
 const SAVE_AGAIN = 'create it again with saveImage()';
 
-/** In the package, this module is part of one script with all code of the nodes, so its hash identifies the build. */
-const buildHash = lazy(() => hashOf(fs.readFileSync(fileURLToPath(import.meta.url))));
+/** In dist, this file imports the code of the nodes by names that contain hashes, so it identifies the build. */
+const buildHash = lazy(() => hashOf(fs.readFileSync(import.meta.filename)));
 
 /** Validates the argument that names an image. */
 export function imageNameOf(given: unknown): ImageName {

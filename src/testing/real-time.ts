@@ -4,7 +4,6 @@
  * - Jest replaces the globals of its sandbox and `process.nextTick`, but not `node:timers`.
  * - vitest and Sinon also replace the functions of `node:timers`, and keep the originals on their clock.
  * - `node:test` replaces them too, and hides the originals, except for `wait` on the prototype of `scheduler`.
- * - Bun stops every timer and every monotonic clock, even through functions that were captured earlier.
  *
  * None of them affects `scheduler.yield`, or the `Date` of a new context.
  */
@@ -15,26 +14,17 @@ import vm from 'node:vm';
 type Timers = Pick<typeof timers, 'setTimeout' | 'clearTimeout'>;
 type Timeout = NodeJS.Timeout | SchedulerTimeout;
 
-/** While Bun has stopped the timers, the thread blocks for this long between two readings of the clock. */
-const POLL_MS = 0.25;
-
 export const RealDate = vm.runInNewContext('Date') as DateConstructor;
 export const realWallMs = RealDate.now;
 /** A fake `Date` that was installed before the import gives a cluster its first date. */
 export const importedNow = Date.now.bind(Date);
 
-const isBun = 'bun' in process.versions;
 const uptime = process.uptime.bind(process);
 const original = originalTimers();
-const bunClock = { wallMs: realWallMs(), ms: 0 };
 
 /** Reads the monotonic clock. Until V8 has optimized it, `performance.now` costs several times as much. */
 export function realMs(): number {
-  if (!isBun) return uptime() * 1000;
-  const wallMs = realWallMs();
-  bunClock.ms += Math.max(0, wallMs - bunClock.wallMs);
-  bunClock.wallMs = wallMs;
-  return bunClock.ms;
+  return uptime() * 1000;
 }
 
 /** Resolves after all pending microtasks have run, and the process's other sockets and timers have had their turn. */
@@ -42,54 +32,25 @@ export function yieldToEventLoop(): Promise<void> {
   return scheduler.yield();
 }
 
-/**
- * A timer that fake timers do not affect. It keeps the process alive, unless `keepAlive(false)` is called. Under Bun's
- * fake timers it polls, and always keeps the process alive.
- */
+/** A timer that fake timers do not affect. It keeps the process alive, unless `keepAlive(false)` is called. */
 export class RealTimer {
-  readonly #dueMs: number;
-  readonly #task: () => void;
-  /** Undefined while the timer polls. */
-  #timeout: Timeout | undefined;
-  #isOver = false;
+  readonly #timeout: Timeout;
 
   constructor(delayMs: number, task: () => void) {
-    this.#dueMs = realMs() + delayMs;
-    this.#task = task;
-    if (hasBunStopped()) void this.#poll();
-    else if (original === undefined) this.#timeout = new SchedulerTimeout(this.#dueMs, task);
-    else this.#timeout = (0, original.setTimeout)(task, delayMs);
+    this.#timeout =
+      original === undefined
+        ? new SchedulerTimeout(realMs() + delayMs, task)
+        : (0, original.setTimeout)(task, delayMs);
   }
 
-  /** This also rescues a timer that Bun has stopped since it was set. */
   keepAlive(isKept: boolean): void {
-    if (this.#timeout !== undefined && hasBunStopped()) {
-      this.#clear();
-      void this.#poll();
-    } else if (isKept) this.#timeout?.ref();
-    else this.#timeout?.unref();
+    if (isKept) this.#timeout.ref();
+    else this.#timeout.unref();
   }
 
   cancel(): void {
-    this.#isOver = true;
-    this.#clear();
-  }
-
-  #clear(): void {
     if (this.#timeout instanceof SchedulerTimeout) this.#timeout.cancel();
     else if (original !== undefined) (0, original.clearTimeout)(this.#timeout);
-    this.#timeout = undefined;
-  }
-
-  async #poll(): Promise<void> {
-    const cell = new Int32Array(new SharedArrayBuffer(4));
-    for (;;) {
-      await yieldToEventLoop();
-      if (this.#isOver) return;
-      if (realMs() >= this.#dueMs) break;
-      Atomics.wait(cell, 0, 0, POLL_MS);
-    }
-    this.#task();
   }
 }
 
@@ -138,10 +99,6 @@ class SchedulerTimeout {
     };
     prototype.wait.call(scheduler, Math.max(0, this.#dueMs - realMs()), options).then(fire, fire);
   }
-}
-
-function hasBunStopped(): boolean {
-  return isBun && (globalThis.setTimeout as { clock?: unknown }).clock === true;
 }
 
 /** Returns undefined if `node:test` has replaced them with its bound methods. */

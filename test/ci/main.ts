@@ -4,7 +4,7 @@
  *   gate GROUP                     the files of a group of the gate, for PROPERTY_SEED
  *   releases                       the commits of the releases that tests run
  *   parts [PART...]                the names of these parts of the full run, or of all
- *   node|programs|commands PART    what a part needs and runs
+ *   programs|commands PART         what a part needs and runs
  */
 import process from 'node:process';
 import { must } from '../../base/assert.ts';
@@ -31,7 +31,6 @@ const ANSWERS: Readonly<Record<string, (names: string[]) => readonly unknown[]>>
   gate: ([group = '']) => filesOfGate(must(GROUPS[group], 'unknown group'), PROPERTY_SEED),
   releases: () => Object.values(COMMITS),
   parts: (names) => (names.length > 0 ? names.map(partNamed) : PARTS).map(({ name }) => name),
-  node: ([name]) => [partNamed(name).node],
   programs: ([name]) => partNamed(name).programs ?? [],
   commands: ([name]) => commandsOf(partNamed(name)),
 };

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import { expect, it } from 'vitest';
 import { GROUPS, filesOfGate } from './gate.ts';
-import { NODE_VERSIONS, PARTS } from './parts.ts';
+import { PARTS } from './parts.ts';
 import { recordedCosts } from './recorded-costs.ts';
 import { TIERS, filesMatching } from './tiers.ts';
 
@@ -27,11 +27,6 @@ it('every test script of package.json runs a tier, or is a static check', () => 
   const scripts = Object.keys(JSON.parse(read('package.json')).scripts);
   const others = scripts.filter((name) => name.startsWith('test:') && !covered.includes(name));
   expect(others.filter((name) => !read('.ci/static').includes(name))).toEqual([]);
-});
-
-it.each(NODE_VERSIONS)('Node.js %i runs the quick tier and real processes', (version) => {
-  const files = PARTS.filter(({ node }) => node === version).flatMap((part) => part.files);
-  expect(files).toEqual(expect.arrayContaining([...TIERS.quick, 'test/e2e/crash.test.ts']));
 });
 
 it('no part is too long by its recorded times', () => {

@@ -7,7 +7,6 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { transformSync } from 'rolldown/utils';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../support/project-root.ts';
 import { FOLDER, installNodePackages } from './run/packages.ts';
@@ -44,22 +43,28 @@ beforeAll(async () => {
     fs.symlinkSync(path.join(modules, name), path.join(project, 'node_modules', name));
   copy('examples/recipes', '.');
   for (const file of ['package.json', 'orms.test.mjs']) copy(`test/clients/recipes/${file}`, file);
-  for (const file of ['package.json', 'dist/src/testing', 'dist/src/bin/database.cjs'])
-    copy(file, `node_modules/quorate/${file}`);
+  for (const file of ['package.json', 'dist']) copy(file, `node_modules/quorate/${file}`);
   const modules = path.join(FOLDER, 'recipes/node_modules');
   for (const name of fs.readdirSync(modules)) if (!name.startsWith('.')) link(modules, name);
   link(path.join(ROOT, 'node_modules'), 'vitest');
+  fs.symlinkSync(
+    path.join(ROOT, 'node_modules'),
+    path.join(project, 'node_modules/quorate/node_modules'),
+  );
   await node('node_modules/prisma/build/index.js', 'generate');
 }, INSTALL_MS);
 
 afterAll(() => fs.rmSync(project, { recursive: true, force: true }));
 
 it('the recipes have no type errors in strict mode', async () => {
-  const compilerOptions = { strict: true, skipLibCheck: true, module: 'nodenext', lib: ['es2023'] };
+  const compilerOptions = {
+    strict: true,
+    skipLibCheck: true,
+    module: 'nodenext',
+    allowImportingTsExtensions: true,
+  };
   fs.writeFileSync(path.join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
-  expect(await node(path.join(ROOT, 'node_modules/typescript-native/bin/tsc'), '--noEmit')).toBe(
-    '',
-  );
+  expect(await node(path.join(ROOT, 'node_modules/typescript/bin/tsc'), '--noEmit')).toBe('');
 });
 
 it(
@@ -93,14 +98,7 @@ it('the recipe with an image migrates only when the migrations have changed', as
 });
 
 it.each(ORMS)('the node:test recipe for %s passes', async (orm) => {
-  // Node.js 20 cannot run TypeScript, and removing the types here is much cheaper than a loader.
-  const folder = path.join(project, orm);
-  for (const name of fs.readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
-    if (!name.endsWith('.ts')) continue;
-    const { code } = transformSync(name, fs.readFileSync(path.join(folder, name), 'utf8'));
-    fs.writeFileSync(path.join(folder, name.replace(/ts$/, 'js')), code);
-  }
-  const output = await node('--test-reporter=tap', `${orm}/node.test.js`);
+  const output = await node('--test-reporter=tap', `${orm}/node.test.ts`);
   expect(output).toMatch(/^# pass 2\n# fail 0$/m);
 });
 

@@ -1,8 +1,8 @@
 /**
- * Runs the packed `quorate/testing` with other test runners, environments and runtimes. Each must see exactly what plain
- * Node.js sees. Bun and Deno run only if they are on the `PATH`, where `.ci/full` puts them.
+ * Runs the packed `quorate/testing` with other test runners and environments. Each must see exactly what plain Node.js
+ * sees.
  */
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -40,8 +40,6 @@ async function probe([program = '', ...args]: readonly string[]): Promise<Record
   const env = {
     ...process.env,
     PROBE_OUTPUT: output,
-    DO_NOT_TRACK: '1',
-    DENO_NO_UPDATE_CHECK: '1',
   };
   await run(program, args, { cwd: project, env, timeout: PROBE_MS });
   return JSON.parse(fs.readFileSync(output, 'utf8')) as Record<string, unknown>;
@@ -99,16 +97,4 @@ it.each([
   ['node:test with mock timers', [NODE, 'node-mock.mjs']],
 ])('%s', async (_, command) => {
   expect(await probe(command)).toEqual(expected);
-});
-
-it.for([
-  ['bun', 'node.mjs'],
-  ['bun', 'test', './with-bun.spec.cjs'],
-  ['deno', 'run', '--allow-all', '--node-modules-dir=manual', 'node.mjs'],
-])('%s %s', async (command, { skip }) => {
-  const [program = ''] = command;
-  skip(spawnSync(program, ['--version']).status !== 0, `${program} is not installed`);
-  // Bun 1.3 lacks most single-byte encodings.
-  const latin9 = expect.toBeOneOf([expected.latin9, { code: '0A000' }]);
-  expect(await probe(command)).toEqual({ ...expected, latin9 });
 });

@@ -11,7 +11,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { NO_NAMESPACES, privateNetworkCommand } from '../hosts/host-network.ts';
 import { ROOT } from '../support/project-root.ts';
 
-const MAIN = path.join(ROOT, 'dist/test/chaos/main.js');
+const MAIN = path.join(ROOT, 'test/chaos/main.ts');
 
 const hasNamespaces = privateNetworkCommand() !== undefined;
 if (!hasNamespaces) console.log(`chaos: skipping the network scenario: ${NO_NAMESPACES}`);

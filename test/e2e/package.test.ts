@@ -4,13 +4,12 @@
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
+import { isBuiltin } from 'node:module';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import ts from 'typescript';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { helpOf } from '../../src/bin/cli/command-line.ts';
-import { SourceLines } from '../../src/app/host/source-lines.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { ROOT } from '../support/project-root.ts';
 
@@ -18,7 +17,7 @@ interface Manifest {
   readonly version: string;
   readonly scripts: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
-  readonly optionalDependencies: Readonly<Record<string, string>>;
+  readonly engines: { readonly node: string };
 }
 
 const manifest = JSON.parse(fs.readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as Manifest;
@@ -36,6 +35,8 @@ function read(file: string): string {
   return fs.readFileSync(path.join(dir, PACKAGE, file), 'utf8');
 }
 
+const scripts = (): string[] => files.filter((file) => /^dist\/.*\.js$/.test(file));
+
 function quorate(...args: string[]): string {
   return node(`${PACKAGE}/dist/src/bin/quorate.js`, ...args);
 }
@@ -52,7 +53,10 @@ function placeOf(file: string, text: string): string {
 }
 
 function placesIn(trace: string): string[] {
-  return Array.from(trace.matchAll(/[ (]([\w/-]+\.ts:\d+)\)?$/gm), ([, place = '']) => place);
+  return Array.from(
+    trace.matchAll(/node_modules\/quorate\/([\w/-]+\.ts:\d+):\d+\)?$/gm),
+    ([, place = '']) => place,
+  );
 }
 
 const FAILING_BUILTIN = path.join(ROOT, 'test/support/failing-builtin.cjs');
@@ -75,7 +79,7 @@ beforeAll(() => {
     .map((entry) =>
       path.relative(path.join(dir, 'package'), path.join(entry.parentPath, entry.name)),
     );
-  for (const name of Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies })) {
+  for (const name of Object.keys(manifest.dependencies)) {
     const link = path.join(dir, 'node_modules', name);
     fs.mkdirSync(path.dirname(link), { recursive: true });
     fs.symlinkSync(path.join(ROOT, 'node_modules', name), link);
@@ -86,26 +90,22 @@ beforeAll(() => {
 afterAll(() => fs.rmSync(dir, { recursive: true, force: true }));
 
 it('has the compiled program, and neither tests nor sources', () => {
-  const compiled =
-    /^dist\/(base|src|sql|storage|cluster|bench|lib)\/.*\.c?js$|^dist\/src\/(testing|coord)\/.*\.d\.c?ts$/;
   const page = 'dist/src/app/console/page/';
-  const data = /^dist\/(base|src|sql)\/(.*\/)?data\/[a-z\d-]+\.json$/;
   const others = files.filter(
     (file) =>
-      !compiled.test(file) &&
-      !data.test(file) &&
+      !/^dist\/(chunks|src)\/.*\.(js|js\.map|d\.ts)$/.test(file) &&
       !file.startsWith(page) &&
       !/^(docs|examples)\/|^bench\/results\.md$/.test(file),
   );
   expect(others.sort()).toEqual([
+    'CHANGELOG.md',
     'CONTRIBUTING.md',
     'LICENSE',
     'README.md',
     'bench/README.md',
     'dist/NOTICES.txt',
-    'dist/source-maps.txt',
+    'dist/package.json',
     'package.json',
-    'src/bin/setup.mjs',
   ]);
   expect(files).toContain('dist/src/bin/quorate.js');
   for (const name of [
@@ -122,7 +122,8 @@ it('has the compiled program, and neither tests nor sources', () => {
 
 it('is not packed without its program, in a clone that cannot compile', () => {
   const clone = path.join(dir, 'clone');
-  fs.cpSync(path.join(ROOT, 'src/bin/setup.mjs'), path.join(clone, 'src/bin/setup.mjs'));
+  for (const file of ['src/bin/setup.mjs', 'src/bin/entries/require-node.mjs'])
+    fs.cpSync(path.join(ROOT, file), path.join(clone, file));
   const { version, scripts } = manifest;
   const identity = { name: 'quorate', version };
   fs.writeFileSync(path.join(clone, 'package.json'), JSON.stringify({ ...identity, scripts }));
@@ -131,7 +132,7 @@ it('is not packed without its program, in a clone that cannot compile', () => {
     cwd: clone,
     encoding: 'utf8',
   });
-  expect(stderr).toMatch(/installing packages[^]*cannot compile: the development packages/);
+  expect(stderr).toMatch(/installing packages[^]*quorate: .* failed/);
   expect(status).toBe(1);
   expect(fs.readdirSync(clone)).not.toContain(`quorate-${version}.tgz`);
 });
@@ -162,40 +163,32 @@ it('has no script that npm runs, or warns about, at installation', () => {
   expect(hooks).toEqual([]);
 });
 
-it('has at most 25 dependencies', () => {
-  expect(Object.keys(manifest.dependencies).length).toBeLessThanOrEqual(25);
+it('has the libraries as dependencies, and no copy of them', () => {
+  const code = scripts()
+    .filter((file) => !file.includes('/page/'))
+    .map(read)
+    .join('\n');
+  const loaded = Array.from(code.matchAll(/\b(?:require|import)\("((?:@[\w-]+\/)?\w[\w:-]*)/g));
+  const names = new Set(loaded.map(([, name = '']) => name).filter((name) => !isBuiltin(name)));
+  expect([...names]).toContain('pino');
+  expect([...names.difference(new Set(Object.keys(manifest.dependencies)))]).toEqual([]);
+  expect(code.match(/^\/\/ node_modules\/.*/gm)).toBeNull();
+  expect(code).toMatch(/^\/\/ sql\/parser\/parse\.ts$/m);
 });
 
-it('locks every package of the AWS SDK to a release for Node.js 20, which only the build needs', () => {
-  const { packages } = JSON.parse(
-    fs.readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8'),
-  ) as {
-    packages: Record<string, { dev?: boolean; engines: { node: string } }>;
-  };
-  const sdk = Object.entries(packages).filter(([key]) => /@(aws|aws-sdk|smithy)\//.test(key));
-  expect(sdk).not.toEqual([]);
-  for (const [key, { dev, engines }] of sdk) {
-    expect(dev, key).toBe(true);
-    expect(engines.node, key).toMatch(/^>=(18|20)\.0\.0$/);
-  }
-});
-
-it('has the license of each library in the bundle of the AWS SDK', () => {
-  const notices = read('dist/NOTICES.txt').split('\n==== ');
-  const sdk = notices.filter((each) => /^@(aws|aws-sdk|smithy)\//.test(each));
-  // The first is imported by Quorate, and the second only by the SDK, on first use.
-  expect(sdk.map((notice) => notice.split(' ')[0])).toEqual(
-    expect.arrayContaining(['@aws-sdk/credential-provider-node', '@aws-sdk/nested-clients']),
-  );
-  for (const notice of sdk) expect(notice).toMatch(/Apache License|Permission/);
+it("has the licenses of the libraries in the console's script", () => {
+  const script = read('dist/src/app/console/page/console.js');
+  expect(script).toMatch(/Contains preact[^]*Permission[^]*Contains uplot[^]*Permission/);
 });
 
 it('has the text of each license that a data file names', () => {
   const notices = read('dist/NOTICES.txt').split('\n==== ');
-  const dataFiles = files.filter((file) => /^dist\/.*\.json$/.test(file));
+  const dataFiles = fs.globSync('{base,sql,src}/**/data/*.json', { cwd: ROOT });
   expect(dataFiles).not.toEqual([]);
   const missing = dataFiles.flatMap((file) => {
-    const { license } = JSON.parse(read(file)) as { license: string };
+    const { license } = JSON.parse(fs.readFileSync(path.join(ROOT, file), 'utf8')) as {
+      license: string;
+    };
     const names = license.split(/\.(?: |$)/).filter((each) => /^(?!Copyright )./.test(each));
     expect(names, file).not.toEqual([]);
     return names
@@ -203,73 +196,63 @@ it('has the text of each license that a data file names', () => {
       .filter((name) => {
         const notice = notices.find((each) => each.startsWith(`${name}\n`)) ?? '';
         const hasText = /"AS IS"|is in the public domain/.test(notice);
-        return !hasText || !notice.includes(`\n${file.slice('dist/'.length)}\n`);
+        return !hasText || !notice.includes(`\n${file}\n`);
       })
       .map((name) => `${file}: ${name}`);
   });
-  expect(missing, 'add the text to src/build/licenses and build-notices.mjs').toEqual([]);
+  expect(missing, 'add the text to src/build/licenses and notices.ts').toEqual([]);
 });
 
-it('has the database twice: as modules, and in one script', () => {
-  const copies = files.filter(
-    (file) =>
-      /\.c?js$/.test(file) && /class QuorateSession\b|QuorateSession = class/.test(read(file)),
-  );
-  expect(copies.map((file) => path.extname(file)).sort()).toEqual(['.cjs', '.js']);
-  expect(copies).toContain('dist/src/bin/database.cjs');
+it('has one copy of the database, and no benchmark that needs a clone', () => {
+  const filesWith = (pattern: RegExp) => scripts().filter((file) => pattern.test(read(file)));
+  expect(filesWith(/class QuorateSession\b|QuorateSession = class/)).toHaveLength(1);
+  expect(filesWith(/^\/\/ bench\/run-command\.ts$/m)).toHaveLength(1);
+  expect(filesWith(/^\/\/ bench\/(results|targets|cost)\//m)).toEqual([]);
 });
 
-it('keeps the names of private methods, for stack traces and profiles', () => {
-  const file = 'cluster/gateway/reservations/turn-taker';
-  const names = new Set(fs.readFileSync(path.join(ROOT, `${file}.ts`), 'utf8').match(/#\w+\(/g));
-  expect(names.size).toBeGreaterThan(0);
-  for (const code of [read(`dist/${file}.js`), read('dist/src/bin/database.cjs')]) {
-    expect([...names].filter((name) => !code.includes(name))).toEqual([]);
-  }
-});
-
-it('gives only the node the native addon of msgpackr', () => {
-  const scripts = ['dist/src/bin/database.cjs', 'dist/src/bin/node.cjs'].map(read);
-  expect(scripts.map((text) => text.includes('msgpackr-extract'))).toEqual([false, true]);
-});
-
-it('finds the libraries that its scripts and modules load on first use', () => {
+it('finds the libraries that it loads on first use', () => {
   const output = runModule(`
     import { createCluster } from 'quorate/testing';
-    import { stemOf } from 'quorate/dist/sql/functions/search/stemmers.js';
     const cluster = await createCluster({ nodes: 1 });
     const languages = await cluster.query("SELECT cfgname FROM pg_ts_config WHERE cfgname NOT IN ('simple', 'yiddish')");
-    for (const { cfgname } of languages.rows) stemOf(cfgname, 'nodes');
+    for (const { cfgname } of languages.rows) await cluster.query("SELECT to_tsvector($1::regconfig, 'nodes')", [cfgname]);
     const { rows } = await cluster.query(\`SELECT 'a' < 'B' COLLATE "de-x-icu" AS sorts, to_tsvector('greek', 'ΚΟΜΒΟΙ')::text AS stem\`);
     await cluster.close();
     console.log(languages.rows.length, rows[0].sorts, rows[0].stem);`);
   expect(output).toBe("27 true 'κομβ':1\n");
 });
 
-it('reads an AWS profile without the packages of the AWS SDK', () => {
-  fs.writeFileSync(
-    path.join(dir, 'keys'),
-    '[default]\naws_access_key_id = ID\naws_secret_access_key = secret',
-  );
-  const output = runModule(`
-    import { AwsCredentials } from 'quorate/dist/src/app/host/stores/aws-credentials.js';
-    process.env = { AWS_EC2_METADATA_DISABLED: 'true', AWS_CONFIG_FILE: 'none', AWS_SHARED_CREDENTIALS_FILE: 'keys' };
-    console.log((await new AwsCredentials(undefined, 'eu-west-1', 60_000).get()).accessKeyId);`);
-  expect(output).toBe('ID\n');
+it('exports nothing but its two libraries and its manifest', () => {
+  for (const name of ['dist/src/testing/entry.js', 'dist/src/bin/quorate', 'package', 'LICENSE'])
+    expect(() => runModule(`import 'quorate/${name}'`)).toThrow('ERR_PACKAGE_PATH_NOT_EXPORTED');
 });
 
-it('loads every module using only its declared dependencies', () => {
-  const programs = /bin\/(?:quorate|call-worker)\.js$|bench\/cost\/measure\.js$|console\/page\//;
-  const modules = files.filter((file) => file.endsWith('.js') && !programs.test(file));
-  // The list is too long for a command line.
-  const list = path.join(dir, 'modules.json');
-  fs.writeFileSync(list, JSON.stringify(modules));
-  const script = `import fs from 'node:fs';
-    for (const file of JSON.parse(fs.readFileSync(${JSON.stringify(list)}))) await import('quorate/' + file);`;
-  expect(() => runModule(script)).not.toThrow();
+it.each([
+  ['the program', path.join(PACKAGE, 'dist/src/bin/quorate.js'), '--version'],
+  ['quorate/testing', '--eval', "require('quorate/testing')"],
+  ['quorate/coord', '--eval', "require('quorate/coord')"],
+  ['the setup of a clone', path.join(ROOT, 'src/bin/setup.mjs')],
+])('%s refuses an older Node.js with one line', (_, ...args) => {
+  const oldest = manifest.engines.node.slice('>='.length);
+  const [major = 0, minor = 0] = oldest.split('.').map(Number);
+  const runAs = (version: string) => {
+    const claim = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${version}' })`;
+    return spawnSync(process.execPath, ['--import', claim, ...args], {
+      cwd: dir,
+      encoding: 'utf8',
+    });
+  };
+  for (const version of [`${major - 2}.99.0`, `${major}.${minor - 1}.9`]) {
+    expect(runAs(version)).toMatchObject({
+      status: 1,
+      stdout: '',
+      stderr: `quorate: Node.js ${oldest} or newer is required, but this is ${process.version}\n`,
+    });
+  }
+  for (const version of [`${oldest}.0`, `${major + 1}.0.0`]) expect(runAs(version).status).toBe(0);
 });
 
-it('exports the same API to import and require, with line numbers and names in stack traces', () => {
+it('exports the same API to import and require, with source lines in stack traces', () => {
   const output = runModule(`
     import { createRequire } from 'node:module';
     import { createCluster } from 'quorate/testing';
@@ -284,17 +267,19 @@ it('exports the same API to import and require, with line numbers and names in s
       isSame: error instanceof require('quorate/testing').DatabaseError,
       stack: refusal.stack,
       version: require('quorate/package.json').version,
-      deep: typeof require('quorate/dist/src/base/errors.js').QuorateError,
-      withoutEnding: typeof require('quorate/dist/src/base/errors').QuorateError,
     }));`);
-  expect(JSON.parse(output)).toEqual({
+  const { stack, ...seen } = JSON.parse(output);
+  expect(seen).toEqual({
     rows: [{ word: 'größer', stem: "'node':1" }],
     isSame: true,
-    stack: expect.stringMatching(/at createCluster \(.*database\.cjs:\d{3,}:/),
     version: manifest.version,
-    deep: 'function',
-    withoutEnding: 'function',
   });
+  expect(placesIn(stack)).toEqual([
+    placeOf('src/testing/checks.ts', `throw new RangeError(\n    \`\${name} must be an integer`),
+    placeOf('src/testing/checks.ts', "checkInteger('nodes'"),
+    placeOf('src/testing/create-cluster.ts', 'checkSize(nodes)'),
+    placeOf('src/testing/create-cluster.ts', 'await imageFor(options)'),
+  ]);
 });
 
 it('exports the same coordination client to import and require, without pg', () => {
@@ -308,41 +293,39 @@ it('exports the same coordination client to import and require, without pg', () 
   );
 });
 
-it('starts from the bytecode that its first use or its script has cached, for any heap size', () => {
-  runModule("import 'quorate/testing'");
-  expect(
-    fs
-      .readdirSync(path.join(dir, PACKAGE, 'dist/src/bin'))
-      .filter((name) => name.startsWith('database.cjs.')),
-  ).toHaveLength(1);
-  execFileSync('npm', ['run', '--silent', 'cache'], { cwd: path.join(dir, PACKAGE) });
-  const script = `
-    import { runScript } from 'quorate/dist/src/bin/cached-script.js';
-    import * as errors from 'quorate/dist/src/base/errors.js';
-    const shared = { 'quorate:errors': errors };
-    for (const name of ['bin/database.cjs', 'bin/node.cjs']) {
-      const file = ${JSON.stringify(path.join(dir, PACKAGE, 'dist/src/'))} + name;
-      const script = runScript(file, shared);
-      shared['./database.cjs'] = script.exports;
-      console.log(script.isFromCache);
-    }`;
-  const flags = ['--max-old-space-size=900', '--max-semi-space-size=8', '--no-memory-reducer'];
-  expect(runModule(script, ...flags)).toBe('true\ntrue\n');
-});
+describe('the compile cache', () => {
+  const folder = (): string => path.join(dir, PACKAGE, 'dist/.cache');
+  /** Loads the library in a process that is then killed, as test runners do. Returns the log of the cache. */
+  const start = (variables = {}): string => {
+    const program = "require('quorate/testing'); process.kill(process.pid, 'SIGKILL')";
+    const env = { NODE_DEBUG_NATIVE: 'COMPILE_CACHE', ...variables };
+    const options = { cwd: dir, env, encoding: 'utf8' } as const;
+    const { signal, stderr } = spawnSync(process.execPath, ['--eval', program], options);
+    expect(signal).toBe('SIGKILL');
+    return stderr;
+  };
+  const USED = /chunks\/session-factory.* was accepted/;
 
-it('replaces damaged bytecode at the next start', () => {
-  const bin = path.join(dir, PACKAGE, 'dist/src/bin');
-  runModule("import 'quorate/testing'");
-  const name = fs.readdirSync(bin).find((each) => /^database\.cjs\..*\.cache$/.test(each));
-  const cache = path.join(bin, name ?? '');
-  for (const start of [
-    () => runModule("import 'quorate/testing'"),
-    () => execFileSync('npm', ['run', '--silent', 'cache'], { cwd: path.join(dir, PACKAGE) }),
-  ]) {
-    fs.truncateSync(cache, 1000);
-    start();
-    expect(fs.statSync(cache).size).toBeGreaterThan(1_000_000);
-  }
+  beforeEach(() => fs.rmSync(folder(), { recursive: true, force: true }));
+
+  it('is written at the first use, and replaced if it is damaged', () => {
+    expect(start()).not.toMatch(USED);
+    expect(start()).toMatch(USED);
+    for (const file of fs.globSync(`${folder()}/*/*`)) fs.truncateSync(file, 100);
+    expect(start()).not.toMatch(USED);
+    expect(start()).toMatch(USED);
+  });
+
+  it('is not needed', () => {
+    fs.writeFileSync(folder(), '');
+    expect(quorate('--version')).toBe(`quorate ${manifest.version}\n`);
+    expect(start()).not.toMatch(USED);
+  });
+
+  it('is off while V8 measures coverage', () => {
+    start({ NODE_V8_COVERAGE: path.join(dir, 'coverage') });
+    expect(fs.existsSync(folder())).toBe(false);
+  });
 });
 
 it("names source files and lines in a node's internal and fatal errors", async () => {
@@ -359,12 +342,6 @@ it("names source files and lines in a node's internal and fatal errors", async (
   const textOf = (name: string): string =>
     fs.readFileSync(path.join(cluster.first.dir, name), 'utf8');
   const client = await cluster.connect(1);
-  // Neither errors of sockets nor those of SQL load the maps.
-  await cluster.kill(3);
-  await client.query('CREATE TABLE t (n int)');
-  await expect(client.query('SELECT 1 / 0')).rejects.toThrow('division by zero');
-  expect(textOf('output')).not.toContain('read the source maps');
-
   await expect(client.query(failingShift(771))).rejects.toThrow('internal error: simulated bug');
   await expect(client.query(failingShift(772))).rejects.toThrow();
   await cluster.until('the exit', () => !cluster.isRunning(1));
@@ -388,90 +365,18 @@ it('names source files and lines in an uncaught error of a command', () => {
   const bug = 'data:text/javascript,process.umask = () => { throw new Error("simulated bug") }';
   const args = ['--import', bug, `${PACKAGE}/dist/src/bin/quorate.js`, 'drain', '--data', 'none'];
   const { stderr } = spawnSync(process.execPath, args, { cwd: dir, encoding: 'utf8' });
-  expect(placesIn(stderr)).toEqual([
-    placeOf('src/bin/quorate.ts', 'process.umask('),
-    placeOf('src/bin/quorate.ts', 'await main()'),
-  ]);
+  expect(placesIn(stderr)).toEqual([placeOf('src/bin/main.ts', 'process.umask(')]);
 });
 
-it('translates the traces of `quorate/testing` and of modules with `quorate stack`', () => {
-  const traces = runModule(`
-    import { createCluster } from 'quorate/testing';
-    import { must } from 'quorate/dist/base/assert.js';
-    console.log((await createCluster({ nodes: 0 }).catch((error) => error)).stack);
-    try { must(undefined); } catch (error) { console.log(JSON.stringify({ error: error.stack })); }`);
-  const program = `${PACKAGE}/dist/src/bin/quorate.js`;
-  const output = execFileSync(process.execPath, [program, 'stack'], {
-    cwd: dir,
-    input: traces,
-    encoding: 'utf8',
-  });
-  const lines = output.trim().split('\n');
-  const { error } = JSON.parse(lines.pop() ?? '') as { error: string };
-  expect(placesIn(traces)).toEqual([]);
-  expect(placesIn(lines.join('\n'))).toEqual([
-    placeOf('src/testing/checks.ts', `throw new RangeError(\n    \`\${name} must be an integer`),
-    placeOf('src/testing/checks.ts', "checkInteger('nodes'"),
-    placeOf('src/testing/create-cluster.ts', 'checkSize(nodes)'),
-    placeOf('src/testing/create-cluster.ts', 'await imageFor(options)'),
-  ]);
-  expect(placesIn(error)).toEqual([placeOf('base/assert.ts', 'null) throw')]);
-});
-
-it('"quorate stack" reports damaged source maps', () => {
-  const file = path.join(dir, PACKAGE, 'dist/source-maps.txt');
-  const maps = fs.readFileSync(file, 'utf8');
-  onTestFinished(() => fs.writeFileSync(file, maps));
-  fs.writeFileSync(file, maps.replaceAll('"mappings":', ''));
-  const program = `${PACKAGE}/dist/src/bin/quorate.js`;
-  const input = `    at f (${PACKAGE}/dist/src/bin/database.cjs:9:1)`;
-  const options = { cwd: dir, input, encoding: 'utf8' } as const;
-  const { status, stderr } = spawnSync(process.execPath, [program, 'stack'], options);
-  expect(stderr).toMatch(
-    /^quorate: the source maps in .* are damaged: install the package again\n$/,
-  );
-  expect(status).toBe(1);
+it('has no path of the build machine', () => {
+  const built = files.filter((file) => file.startsWith('dist/'));
+  expect(built.filter((file) => read(file).includes(`${ROOT}/`))).toEqual([]);
 });
 
 it.each([
-  'src/bin/database.cjs',
-  'src/bin/node.cjs',
-  'cluster/raft/raft-node.js',
-  'cluster/gateway/cluster-txn.js',
-])('maps the calls and throws of %s to their source lines', (file) => {
-  const maps = new SourceLines(path.join(dir, PACKAGE, 'dist/source-maps.txt'));
-  const sources = new Map<string, string[]>();
-  const wrong: string[] = [];
-  const sites = read(`dist/${file}`)
-    .split('\n')
-    .flatMap((line, i) => {
-      const matches = [...line.matchAll(/(?<=\.)#\w+(?=\()|\bthrow(?= new )/g)];
-      // The build has moved the columns after a private name, so a second match in a line is the harder case.
-      const sample = matches.length > 1 || i % 10 === 0 ? matches : [];
-      return sample.map((match) => ({
-        text: match[0],
-        frame: `at /dist/${file}:${i + 1}:${match.index + 1}`,
-      }));
-    });
-  for (const { text, frame } of sites) {
-    const [, source = '', line] = /^at (.*):(\d+)$/.exec(maps.translate(frame)) ?? [];
-    if (!sources.has(source))
-      sources.set(source, fs.readFileSync(path.join(ROOT, source), 'utf8').split('\n'));
-    if (sources.get(source)?.[Number(line) - 1]?.includes(text) !== true)
-      wrong.push(`${text} ${frame}: ${source}:${line}`);
-  }
-  expect(sites.length).toBeGreaterThan(10);
-  expect(wrong).toEqual([]);
-});
-
-it('has neither source text nor paths of the build machine in its source maps', () => {
-  expect(read('dist/source-maps.txt').match(/sourcesContent|[[,]"(\/|\.\.|\w:).{20}/g)).toBeNull();
-});
-
-it.each([
-  ['user.mts', ts.ModuleKind.NodeNext, ts.ModuleResolutionKind.NodeNext],
-  ['user.cts', ts.ModuleKind.Node16, ts.ModuleResolutionKind.Node16],
-  ['user.ts', ts.ModuleKind.ESNext, ts.ModuleResolutionKind.Bundler],
+  ['user.mts', 'nodenext', 'nodenext'],
+  ['user.cts', 'node16', 'node16'],
+  ['user.ts', 'esnext', 'bundler'],
 ])('has type declarations for %s', (name, module, moduleResolution) => {
   const file = path.join(dir, name);
   const text = `
@@ -482,22 +387,26 @@ it.each([
     export const wrong = createCluster({ nodes: 'three' });
     export const alsoWrong = async (pool: Pool): Promise<string> => (await lease(pool)).id;`;
   fs.writeFileSync(file, text);
-  const lib = ['lib.es2022.d.ts'];
-  const options = { module, moduleResolution, target: ts.ScriptTarget.ES2022, lib, types: [] };
-  const program = ts.createProgram([file], { ...options, strict: true });
-  // Checking the declarations of Node.js and of other packages would take many seconds.
-  const own = program
-    .getSourceFiles()
-    .filter(({ fileName }) => fileName.startsWith(fs.realpathSync(dir)));
-  const errors = own.flatMap((each) => program.getSemanticDiagnostics(each));
-  expect(errors.map(({ messageText }) => messageText)).toEqual([
+  const compiler = path.join(ROOT, 'node_modules/typescript/bin/tsc');
+  const flags = [
+    '--noEmit',
+    '--strict',
+    '--module',
+    module,
+    '--moduleResolution',
+    moduleResolution,
+  ];
+  const options = { cwd: dir, encoding: 'utf8' } as const;
+  const { stdout } = spawnSync(process.execPath, [compiler, ...flags, name], options);
+  expect(stdout.match(/(?<=error TS\d+: ).*/g)).toEqual([
     "Type 'string' is not assignable to type 'number'.",
     "Type 'bigint' is not assignable to type 'string'.",
   ]);
 });
 
-it('measures the steps of a test suite', () => {
-  const output = quorate('bench', 'embedded', '--repeat', '1', '--tables', '2', '--rows', '10');
+it('`npm run bench` measures the steps of a test suite', () => {
+  const flags = ['--repeat', '1', '--tables', '2', '--rows', '10'];
+  const output = node(path.join(ROOT, 'src/bin/bench.ts'), 'embedded', ...flags);
   expect(output.match(/^\| [\w, ]+ \| [\d.]+ \(/gm)).toHaveLength(10);
 });
 

@@ -11,7 +11,7 @@ const ROUNDS = process.env['HEAP_ROUNDS'] ?? '3';
 const GROWTH_BYTES_MAX = 64 << 10;
 
 it('frees dropped objects and ended sessions on all nodes', { timeout: 900_000 }, async () => {
-  const main = path.join(ROOT, 'dist/test/heap/main.js');
+  const main = path.join(ROOT, 'test/heap/main.ts');
   const { stdout } = await promisify(execFile)(process.execPath, [
     '--min-semi-space-size=16',
     main,

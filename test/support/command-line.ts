@@ -3,6 +3,7 @@ import process from 'node:process';
 import { vi } from 'vitest';
 import { QuorateError } from '../../base/errors.ts';
 import { parseCommandLine } from '../../src/bin/cli/command-line.ts';
+import { BENCH_SCRIPT, NPM_RUN } from '../../src/bin/cli/project-benchmarks.ts';
 import { parseFlags } from '../../src/app/flags/flag-parser.ts';
 import type { StartFlags } from '../../src/bin/cli/server-commands.ts';
 import { START_FLAGS } from '../../src/bin/cli/server-commands.ts';
@@ -10,6 +11,11 @@ import { START_FLAGS } from '../../src/bin/cli/server-commands.ts';
 /** Returns the exit code. Rejects with the error that the program would print. */
 export async function runCommandLine(...args: readonly string[]): Promise<number> {
   return parseCommandLine(args).run();
+}
+
+/** Runs `npm run bench` in the same way. */
+export async function runBenchScript(...args: readonly string[]): Promise<number> {
+  return parseCommandLine([BENCH_SCRIPT, ...args], NPM_RUN).run();
 }
 
 export interface Printed {

@@ -1,17 +1,7 @@
 /**
  * Simulates a bug in a real node: `padStart` throws for two lengths that a bit string in a statement can have. For the
  * second length, the error is also thrown outside the statement, where nothing catches it.
- *
- * It also reports when the node reads its source maps.
  */
-const fs = require('node:fs');
-
-const { readFileSync } = fs;
-fs.readFileSync = (file, options) => {
-  if (String(file).endsWith('source-maps.txt')) fs.writeSync(2, 'read the source maps\n');
-  return readFileSync(file, options);
-};
-
 // oxlint-disable-next-line typescript/unbound-method -- it is called with `call`
 const { padStart } = String.prototype;
 const [CAUGHT_LENGTH, UNCAUGHT_LENGTH] = [771, 772];

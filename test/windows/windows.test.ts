@@ -50,7 +50,7 @@ async function untilUp(count: number): Promise<void> {
 
 beforeAll(async () => {
   install();
-  await run('setup', 'npm run setup');
+  await run('setup', 'npm run build');
 });
 
 afterEach(async () => {

@@ -9,17 +9,8 @@ import pino from 'pino';
 import type { Counters } from '../../counters.ts';
 import type { LogFields, Logger } from '../env.ts';
 
-/** `rewrite` gets each line as JSON text, before it is written. */
-export function pinoLogger(
-  file: string,
-  fields: LogFields,
-  counters: Counters,
-  rewrite = (line: string): string => line,
-): Logger {
-  const log = new LogFile(file, fields, counters);
-  return wrap(
-    pino({ base: { ...fields }, level: 'info' }, { write: (line) => log.write(rewrite(line)) }),
-  );
+export function pinoLogger(file: string, fields: LogFields, counters: Counters): Logger {
+  return wrap(pino({ base: { ...fields }, level: 'info' }, new LogFile(file, fields, counters)));
 }
 
 function wrap(base: pino.Logger): Logger {

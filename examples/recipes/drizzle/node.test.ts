@@ -6,7 +6,7 @@ import { eq, sql } from 'drizzle-orm';
 import { type NodePgDatabase, drizzle } from 'drizzle-orm/node-postgres';
 import { migrate } from 'drizzle-orm/node-postgres/migrator';
 import { type Cluster, createCluster } from 'quorate/testing';
-import { accounts } from './schema.js';
+import { accounts } from './schema.ts';
 
 let cluster: Cluster;
 let fork: Cluster;

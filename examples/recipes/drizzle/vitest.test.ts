@@ -5,7 +5,7 @@ import { type NodePgDatabase, drizzle } from 'drizzle-orm/node-postgres';
 import { migrate } from 'drizzle-orm/node-postgres/migrator';
 import { type Cluster, createCluster } from 'quorate/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
-import { accounts } from './schema.js';
+import { accounts } from './schema.ts';
 
 let cluster: Cluster;
 let fork: Cluster;

@@ -2,7 +2,7 @@
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { migrate } from 'drizzle-orm/node-postgres/migrator';
 import { ImageError, createCluster } from 'quorate/testing';
-import { image, migrationsFolder } from './image.js';
+import { image, migrationsFolder } from './image.ts';
 
 export default async function setup() {
   try {

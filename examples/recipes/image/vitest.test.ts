@@ -2,8 +2,8 @@
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { createCluster } from 'quorate/testing';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { accounts } from '../drizzle/schema.js';
-import { image } from './image.js';
+import { accounts } from '../drizzle/schema.ts';
+import { image } from './image.ts';
 
 const cluster = await createCluster({ image });
 afterEach(() => cluster.reset());

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, test } from 'node:test';
 import { Kysely, Migrator, PostgresDialect } from 'kysely';
 import { type Cluster, createCluster } from 'quorate/testing';
-import { type Database, provider } from './schema.js';
+import { type Database, provider } from './schema.ts';
 
 let cluster: Cluster;
 let fork: Cluster;

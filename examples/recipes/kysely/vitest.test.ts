@@ -2,7 +2,7 @@
 import { Kysely, Migrator, PostgresDialect } from 'kysely';
 import { type Cluster, createCluster } from 'quorate/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
-import { type Database, provider } from './schema.js';
+import { type Database, provider } from './schema.ts';
 
 let cluster: Cluster;
 let fork: Cluster;

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, test } from 'node:test';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { type Cluster, createCluster } from 'quorate/testing';
-import { PrismaClient } from './generated/client.js';
-import { migrate } from './migrate.js';
+import { PrismaClient } from './generated/client.ts';
+import { migrate } from './migrate.ts';
 
 let cluster: Cluster;
 let fork: Cluster;

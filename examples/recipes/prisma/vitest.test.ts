@@ -2,8 +2,8 @@
 import { PrismaPg } from '@prisma/adapter-pg';
 import { type Cluster, createCluster } from 'quorate/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
-import { PrismaClient } from './generated/client.js';
-import { migrate } from './migrate.js';
+import { PrismaClient } from './generated/client.ts';
+import { migrate } from './migrate.ts';
 
 let cluster: Cluster;
 let fork: Cluster;

@@ -108,9 +108,7 @@ export function textEncoding(name: string): TextEncoding | undefined {
   const label = SINGLE_BYTE.get(name);
   let encoding = encodingCache.get(name);
   if (encoding !== undefined || label === undefined) return encoding;
-  const upper = upperHalf(name, label);
-  if (upper === undefined) return undefined;
-  encoding = singleByteEncoding(name, upper);
+  encoding = singleByteEncoding(name, upperHalf(name, label));
   encodingCache.set(name, encoding);
   return encoding;
 }
@@ -127,19 +125,12 @@ function folded(name: string): string {
   return name.toLowerCase().replaceAll(/[^a-z0-9]/g, '');
 }
 
-/** Returns the characters for the bytes 128 to 255, or undefined if the runtime lacks the encoding, as Bun may. */
-function upperHalf(name: string, label: string): string | undefined {
+/** Returns the characters for the bytes 128 to 255. */
+function upperHalf(name: string, label: string): string {
   const bytes = Uint8Array.from({ length: 128 }, (_, i) => i + 128);
   const latin1 = Buffer.from(bytes).latin1Slice();
   if (name === 'LATIN1') return latin1;
-  // Node's `TextDecoder` treats windows-1252 as LATIN1, so the characters that differ are listed here.
-  if (name === 'WIN1252') return '€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ' + latin1.slice(32);
-  let text: string;
-  try {
-    text = new TextDecoder(label).decode(bytes);
-  } catch {
-    return undefined;
-  }
+  const text = new TextDecoder(label).decode(bytes);
   // ISO encodings map the bytes 128 to 159 to control characters. Windows code pages leave some bytes unassigned.
   if (label.startsWith('iso'))
     return latin1.slice(0, 32) + text.slice(32).replaceAll(REPLACEMENT, NONE);

@@ -50,14 +50,13 @@ export interface CommandInput<F extends Flags> {
 
 interface CommandText {
   readonly name: string;
-  readonly alias?: string;
   /** One short line for the list of commands. */
   readonly summary: string;
   /** The sentences that follow the summary in the command's own help. */
   readonly details?: string;
   /** Descriptions of the positional arguments, by their syntax: `<required>` or `[optional]`. */
   readonly operands?: Readonly<Record<string, string>>;
-  /** Command lines without the leading `quorate`. */
+  /** Command lines without the program's name. */
   readonly examples: readonly string[];
   /** Passes unknown flags on as operands instead of rejecting them. */
   readonly keepsUnknownFlags?: true;

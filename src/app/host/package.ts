@@ -1,13 +1,13 @@
 /** Finds the directory of the installed npm package. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
-/** Returns the directory that contains package.json, whether running from the sources or from dist/. */
+/** Returns the directory that contains dist/, whether running from the sources or from there. */
 export function packageRoot(): string {
-  let dir = path.dirname(fileURLToPath(import.meta.url));
+  let dir = import.meta.dirname;
   while (!fs.existsSync(path.join(dir, 'package.json'))) dir = path.dirname(dir);
-  return dir;
+  // dist has a package.json of its own, which declares its module type.
+  return fs.existsSync(path.join(dir, 'chunks')) ? path.dirname(dir) : dir;
 }
 
 /** Returns the path of the built `quorate` program. */

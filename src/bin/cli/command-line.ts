@@ -31,22 +31,23 @@ export interface Invocation {
 type Repeated = CommandInput<never>['repeated'];
 
 /** Throws `UsageError` for invalid arguments, and `ConfigError` for an invalid `--config` file. */
-export function parseCommandLine(argv: readonly string[]): Invocation {
+export function parseCommandLine(argv: readonly string[], root = QUORATE): Invocation {
   const [first] = argv;
-  if (first === undefined) return printing('help', helpOf(argv), 1);
+  if (first === undefined) return printing('help', helpOf(argv, root), 1);
   if (first === '--version') return printing('version', `quorate ${PACKAGE_VERSION}\n`, 0);
-  const named = commandsNamedBy(argv);
+  const named = commandsNamedBy(argv, root);
   const nameCount = named.length;
   if (first === 'help' || first === '--help' || asksForHelp(named, argv.slice(nameCount))) {
-    return printing('help', helpOf(argv), 0);
+    return printing('help', helpOf(argv, root), 0);
   }
   if (nameCount === 0) throw new UsageError(unknownFirstArgument(first), QUORATE.name);
-  checkSubcommand(named, argv[nameCount]);
+  const command = [root, ...named].map((each) => each.name).join(' ');
+  checkSubcommand(named, command, argv[nameCount]);
 
   const { args, places } = readConfigFile(argv.slice(nameCount));
-  checkDashes(named, args);
+  checkDashes(named, command, args);
   let invocation: Invocation | undefined;
-  const program = build(QUORATE, [], (parser, definitions, repeated) => {
+  const program = build(root, [], (parser, definitions, repeated) => {
     invocation = invocationOf(parser, definitions, args, repeated);
   });
   try {
@@ -92,23 +93,23 @@ function unknownFirstArgument(arg: string): string {
 }
 
 /** Rejects a mistyped subcommand that the default subcommand would take as its argument. */
-function checkSubcommand(named: readonly CommandDefinition[], word = ''): void {
+function checkSubcommand(named: readonly CommandDefinition[], command: string, word = ''): void {
   const last = must(named.at(-1));
   if (last.defaultSubcommand === undefined || !/^[a-z][a-z-]*$/i.test(word)) return;
   if (last.checksOwnSubcommand === true) return;
-  throw new UsageError(unknownCommand(word, subcommandNames(last)), fullName(named));
+  throw new UsageError(unknownCommand(word, subcommandNames(last)), command);
 }
 
 /** Rejects `-data`, which commander would read as `-d ata`. */
-function checkDashes(named: readonly CommandDefinition[], args: readonly string[]): void {
+function checkDashes(
+  named: readonly CommandDefinition[],
+  command: string,
+  args: readonly string[],
+): void {
   const names = Object.keys(flagsOf(withDefaultSubcommand(named)));
   const flags = args.slice(0, args.includes('--') ? args.indexOf('--') : args.length);
   const found = flags.find((arg) => /^-[^-]/.test(arg) && names.includes(arg.slice(1)));
-  if (found !== undefined) throw new UsageError(unknownOption(found, names), fullName(named));
-}
-
-function fullName(named: readonly CommandDefinition[]): string {
-  return [QUORATE, ...named].map(({ name }) => name).join(' ');
+  if (found !== undefined) throw new UsageError(unknownOption(found, names), command);
 }
 
 /** `definitions` leads from the program to the command that was selected. */
@@ -158,7 +159,7 @@ function build(
     repeated: Repeated,
   ) => void,
 ): Command {
-  const { name, alias, summary, details, examples } = definition;
+  const { name, summary, details, examples } = definition;
   const definitions = [...parents, definition];
   const parser = new Command(name)
     .summary(summary)
@@ -172,14 +173,16 @@ function build(
       subcommandTerm: (each) => each.name(),
       styleTitle: (title) => (title === 'Global Options:' ? 'Shared options:' : title),
     })
-    .addHelpText('after', `\nExamples:\n${examples.map((each) => `  quorate ${each}`).join('\n')}`);
+    .addHelpText(
+      'after',
+      `\nExamples:\n${examples.map((each) => `  ${(parents[0] ?? definition).name} ${each}`).join('\n')}`,
+    );
   throwUsageErrors(
     parser,
     definitions.map((each) => each.name).join(' '),
     Object.keys(flagsOf(definitions.slice(1))),
     definition.usageExitCode,
   );
-  if (alias !== undefined) parser.alias(alias);
   for (const [syntax, text] of Object.entries(definition.operands ?? {})) {
     parser.argument(syntax, text);
   }
@@ -204,11 +207,14 @@ function build(
 }
 
 /** Returns the command and the subcommand that the leading arguments name. */
-function commandsNamedBy(argv: readonly string[]): readonly CommandDefinition[] {
+function commandsNamedBy(
+  argv: readonly string[],
+  root: CommandDefinition,
+): readonly CommandDefinition[] {
   const named: CommandDefinition[] = [];
   for (const arg of argv) {
-    const { subcommands } = named.at(-1) ?? QUORATE;
-    const found = subcommands?.find(({ name, alias }) => arg === name || arg === alias);
+    const { subcommands } = named.at(-1) ?? root;
+    const found = subcommands?.find(({ name }) => arg === name);
     if (found === undefined) break;
     named.push(found);
   }
@@ -216,10 +222,10 @@ function commandsNamedBy(argv: readonly string[]): readonly CommandDefinition[] 
 }
 
 /** Returns the help of the innermost command that the arguments name, or else the list of commands. */
-export function helpOf(argv: readonly string[]): string {
-  let parser = build(QUORATE, [], () => {});
+export function helpOf(argv: readonly string[], root = QUORATE): string {
+  let parser = build(root, [], () => {});
   for (const arg of argv) {
-    parser = parser.commands.find((each) => [each.name(), each.alias()].includes(arg)) ?? parser;
+    parser = parser.commands.find((each) => each.name() === arg) ?? parser;
   }
   let text = '';
   parser.configureOutput({ writeOut: (piece) => (text += piece) }).outputHelp();

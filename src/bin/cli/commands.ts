@@ -12,27 +12,30 @@ import {
   RECOVER,
   UPGRADE,
 } from './cluster-commands.ts';
-import type { CommandDefinition } from '../../app/flags/definition.ts';
+import type { CommandDefinition, Flags } from '../../app/flags/definition.ts';
 import { MIGRATE } from './migrate-commands.ts';
 import { DEMO, START } from './server-commands.ts';
-import { CHECK, SIM, STACK } from './testing-commands.ts';
+import { CHECK, SIM } from './testing-commands.ts';
+
+/** These flags are handled before the parser sees the arguments (command-line.ts). */
+export const PROGRAM_FLAGS: Flags = {
+  config: {
+    value: 'file',
+    description:
+      "Read flags from a file, one `name = value` per line. Put it after the command's name. Flags on the command " +
+      'line take precedence.',
+  },
+  help: {
+    short: 'h',
+    description: 'Show the help. Before a host, `-h` means `--host` as in psql.',
+  },
+};
 
 export const QUORATE: CommandDefinition = {
   name: 'quorate',
   summary: 'A strictly serializable, distributed SQL database that speaks the PostgreSQL protocol',
   examples: ['demo', 'sql -c "SELECT 1"', 'status', 'help start', '--version'],
-  flags: {
-    config: {
-      value: 'file',
-      description:
-        "Read flags from a file, one `name = value` per line. Put it after the command's name. Flags on the command " +
-        'line take precedence.',
-    },
-    help: {
-      short: 'h',
-      description: 'Show the help. Before a host, `-h` means `--host` as in psql.',
-    },
-  },
+  flags: PROGRAM_FLAGS,
   subcommands: [
     DEMO,
     START,
@@ -54,6 +57,5 @@ export const QUORATE: CommandDefinition = {
     BENCH,
     SIM,
     CHECK,
-    STACK,
   ],
 };

@@ -39,13 +39,3 @@ export const CHECK: CommandDefinition = command({
   usageExitCode: 2,
   run: async ({ operands: [file = ''] }) => (await import('../commands/check.ts')).runCheck(file),
 });
-
-export const STACK: CommandDefinition = command({
-  name: 'stack',
-  summary: 'Translate stack traces to source files and lines',
-  details:
-    'It copies standard input, which can be a trace or a JSON log, to standard output. Run it from the package that ' +
-    'printed the trace, because another build has other positions.',
-  examples: ['stack'],
-  run: async () => (await import('../commands/stack.ts')).runStack(),
-});

@@ -78,7 +78,7 @@ export async function runStart(values: StartFlags): Promise<number> {
     roster: readConfig(dir)?.roster ?? config.roster,
   });
   saveConfig(dir, started);
-  const { runNode } = await import('../node-entry.ts');
+  const { runNode } = await import('../../app/host/process/node-process.ts');
   const exitCode = await runNode({
     config: started,
     dir,

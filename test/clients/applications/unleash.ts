@@ -1,19 +1,15 @@
 /** Drives Unleash, a feature flag server on Knex, through its admin and client APIs. */
 import path from 'node:path';
+import process from 'node:process';
 import { freePort } from '../../support/free-ports.ts';
-import type { Requirements } from '../run/packages.ts';
 import { prefixOf } from '../run/packages.ts';
 import type { Api, Application, Harness } from './harness.ts';
 import { jsonApi } from './harness.ts';
-
-/** Unleash does not support Node.js 20. */
-const nodejs: Requirements = { name: 'nodejs', from: 'conda-forge', packages: ['nodejs=24.16.0'] };
 
 export const unleash: Application = {
   name: 'unleash',
   from: 'npm-prefix',
   packages: ['unleash-server@8.2.0'],
-  alsoNeeds: nodejs,
   isStrict: true,
   drive,
 };
@@ -89,7 +85,7 @@ async function start(harness: Harness): Promise<{ admin: Api; backend: Api }> {
   };
   const server = path.join(prefixOf(unleash), 'node_modules/unleash-server/dist/server.js');
   const base = `http://127.0.0.1:${port}`;
-  const command = [path.join(prefixOf(nodejs), 'bin/node'), server];
+  const command = [process.execPath, server];
   await harness.serve({ command, env }, `${base}/health`);
   const response = await fetch(`${base}/auth/simple/login`, {
     method: 'POST',

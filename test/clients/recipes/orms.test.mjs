@@ -12,9 +12,9 @@ import copy from 'pg-copy-streams';
 import Cursor from 'pg-cursor';
 import { createCluster, explore } from 'quorate/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { accounts } from './drizzle/schema.js';
-import { PrismaClient } from './prisma/generated/client.js';
-import { migrate } from './prisma/migrate.js';
+import { accounts } from './drizzle/schema.ts';
+import { PrismaClient } from './prisma/generated/client.ts';
+import { migrate } from './prisma/migrate.ts';
 
 const alice = { name: 'alice' };
 const ORMS = {

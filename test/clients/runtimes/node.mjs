@@ -1,4 +1,4 @@
-// Runs the probe in plain Node.js or Deno.
+// Runs the probe in plain Node.js.
 import * as testing from 'quorate/testing';
 import probe from './probe.cjs';
 

@@ -33,13 +33,13 @@ function flagBlocks(flags: Flags): string[] {
 }
 
 function sectionOf(command: CommandDefinition, parents: readonly string[]): string[] {
-  const { name, alias, summary, details = '', examples, flags = {}, subcommands = [] } = command;
+  const { name, summary, details = '', examples, flags = {}, subcommands = [] } = command;
   const path = [...parents, name];
   const operands = Object.entries(command.operands ?? {});
   const isShared = subcommands.length > 0 && command.flags !== undefined;
   return [
     `${'#'.repeat(path.length)} ${path.join(' ')}`,
-    prose(`${summary}. ${details} ${alias === undefined ? '' : `Alias: \`${alias}\`.`}`),
+    prose(`${summary}. ${details}`),
     codeBlock('sh', ...examples.map((each) => `quorate ${each}`)),
     ...(operands.length === 0
       ? []

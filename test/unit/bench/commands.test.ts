@@ -8,13 +8,13 @@ import path from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { WORKLOADS } from '../../../bench/workloads/catalog.ts';
 import { failuresIn } from '../../../bench/workloads/pgbench-program.ts';
-import { runCommandLine } from '../../support/command-line.ts';
+import { runBenchScript } from '../../support/command-line.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-test-'));
 afterAll(() => fs.rmSync(dir, { recursive: true }));
 
 async function refusalOf(...args: string[]): Promise<string> {
-  const message = await runCommandLine('bench', ...args).then(
+  const message = await runBenchScript(...args).then(
     () => 'accepted',
     (error: unknown) => (error as Error).message,
   );

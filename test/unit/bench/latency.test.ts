@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { describeLatency, latencyOf } from '../../../bench/driver/latency.ts';
 import { Runner } from '../../../bench/runner.ts';
 import { BENCH } from '../../../src/bin/cli/bench-commands.ts';
-import { runCommandLine } from '../../support/command-line.ts';
+import { runBenchScript } from '../../support/command-line.ts';
 
 describe('the latency of a benchmark', () => {
   it('comes from the profile, unless a flag overrides it', () => {
@@ -39,7 +39,7 @@ describe('the latency of a benchmark', () => {
     ['compare-peers --rtt 1 --only upsert-etcd', 'cannot delay the other side of upsert-etcd'],
     ['compare-peers --rtt 1 --only one-client', 'cannot delay the other side of one-client'],
   ])('is refused in "bench %s"', async (line, message) => {
-    await expect(runCommandLine('bench', ...line.split(' '))).rejects.toThrow(message);
+    await expect(runBenchScript(...line.split(' '))).rejects.toThrow(message);
   });
 
   it('keeps a peer from starting, also for a variant', async () => {

@@ -11,7 +11,7 @@ import { ROWS, fromStart, resultGroups } from '../../../bench/results/rows.ts';
 import { Runner } from '../../../bench/runner.ts';
 import type { BenchmarkTargetResult, Cell } from '../../../bench/targets/benchmark-target.ts';
 import { phasesOf } from '../../../bench/targets/run-groups.ts';
-import { runCommandLine } from '../../support/command-line.ts';
+import { runBenchScript } from '../../support/command-line.ts';
 import { ROOT } from '../../support/project-root.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-results-'));
@@ -71,7 +71,7 @@ async function render(run: TargetsResult): Promise<{ code: number; page: string;
   fs.writeFileSync(path.join(dir, 'README.md'), read(ROOT, 'README.md'));
   fs.writeFileSync(path.join(dir, 'bench/results.json'), JSON.stringify(run));
   const output = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
-  const code = await runCommandLine('bench', 'results', '--render', '--out', dir);
+  const code = await runBenchScript('results', '--render', '--out', dir);
   output.mockRestore();
   const squeezed = (file: string): string => read(dir, file).replace(/ +/g, ' ');
   return { code, page: squeezed('bench/results.md'), readme: squeezed('README.md') };

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ACCESS_FLAGS } from '../../../src/bin/cli/access-flags.ts';
 import { helpOf, parseCommandLine } from '../../../src/bin/cli/command-line.ts';
 import { QUORATE } from '../../../src/bin/cli/commands.ts';
+import { BENCH_SCRIPT, NPM_RUN } from '../../../src/bin/cli/project-benchmarks.ts';
 import { SETTING_FLAGS } from '../../../src/bin/cli/setting-flags.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
@@ -73,27 +74,16 @@ describe('command lines of earlier releases', () => {
     ['stack', 'stack', {}, []],
     ['sim --seeds 1..3 --trace', 'sim', { seeds: '1..3', seed: undefined, trace: true }],
     ['sim --scenarios', 'sim', { scenarios: true, scenario: undefined, minutes: undefined }],
-    ['bench', 'bench compare-peers', { repeat: 3, seconds: 15, warmup: 8, only: undefined }],
-    ['bench --only list --warmup 0', 'bench compare-peers', { only: 'list', warmup: 0 }],
-    ['bench bars --etcd-port 9', 'bench compare-peers', { 'etcd-port': 9, 'sql-port': 17432 }],
-    ['bench a,b --repeat 1', 'bench compare-peers', { repeat: 1 }, ['a,b']],
     [
       'bench run bank --cross 5 --clients 2 --trips=one --set a=b --set c=d',
       'bench run',
       { clients: 2, set: ['a=b', 'c=d'], nodes: 3 },
       ['bank', '--cross', '5', '--trips=one'],
     ],
-    ['bench coord --only lock', 'bench coord', { only: 'lock', 'quorate-etcd-port': 17580 }],
     ['bench list', 'bench list', {}],
     ['bench compare a b', 'bench compare', {}, ['a', 'b']],
     ['bench pipeline --quick', 'bench pipeline', { quick: true, seconds: undefined, out: '.' }],
     ['bench report --out p f', 'bench report', { out: 'p' }, ['f']],
-    ['bench queue --steps 2', 'bench queue', { steps: 2, minutes: 30, backlog: 500 }],
-    ['bench console --repetitions 2', 'bench console', { repetitions: 2, ranges: 1 }],
-    ['bench placement --rows 1e3', 'bench placement', { rows: 1000, clients: 48 }],
-    ['bench embedded --tables 2', 'bench embedded', { tables: 2, repeat: 5 }],
-    ['bench round-trips --trace 2', 'bench round-trips', { trace: 2, processes: false }],
-    ['bench scale --only order', 'bench scale', { only: 'order', nodes: '3,6,12' }],
   ])('quorate %s', (line, command, flags, operands = []) => {
     expect(parseCommandLine(words(line))).toMatchObject({ path: words(command), flags, operands });
   });
@@ -118,7 +108,7 @@ describe('command lines of earlier releases', () => {
     ['start -h', 0, /^Usage: quorate start /],
     ['demo --bad --config /nowhere --data --help', 0, /^Usage: quorate demo /],
     ['bench --help', 0, /^Usage: quorate bench \[command\]/],
-    ['help bench bars', 0, /^Usage: quorate bench compare-peers/],
+    ['help bench run', 0, /^Usage: quorate bench run/],
     ['cert --certs d node --help', 0, /^Usage: quorate cert node \[options\] <hosts>[^]*--days/],
     ['--version', 0, /^quorate \d+\.\d+\.\d+\n$/],
   ])('quorate %s prints to standard output', async (line, exitCode, text) => {
@@ -128,7 +118,37 @@ describe('command lines of earlier releases', () => {
   });
 });
 
+describe('npm run bench', () => {
+  const parse = (line: string) => parseCommandLine([BENCH_SCRIPT, ...words(line)], NPM_RUN);
+
+  it.each<[line: string, command: string, flags: object, operands?: string[]]>([
+    ['', 'compare-peers', { repeat: 3, seconds: 15, warmup: 8, only: undefined }],
+    ['--only list --warmup 0', 'compare-peers', { only: 'list', warmup: 0 }],
+    ['compare-peers --etcd-port 9', 'compare-peers', { 'etcd-port': 9, 'sql-port': 17432 }],
+    ['a,b --repeat 1', 'compare-peers', { repeat: 1 }, ['a,b']],
+    ['coord --only lock', 'coord', { only: 'lock', 'quorate-etcd-port': 17580 }],
+    ['queue --steps 2', 'queue', { steps: 2, minutes: 30, backlog: 500 }],
+    ['console --repetitions 2', 'console', { repetitions: 2, ranges: 1 }],
+    ['placement --rows 1e3', 'placement', { rows: 1000, clients: 48 }],
+    ['embedded --tables 2', 'embedded', { tables: 2, repeat: 5 }],
+    ['round-trips --trace 2', 'round-trips', { trace: 2, processes: false }],
+    ['scale --only order', 'scale', { only: 'order', nodes: '3,6,12' }],
+    ['run bank --clients 2', 'run', { clients: 2 }, ['bank']],
+  ])('-- %s', (line, command, flags, operands = []) => {
+    expect(parse(line)).toMatchObject({ path: [BENCH_SCRIPT, command], flags, operands });
+  });
+
+  it('shows examples that it accepts', () => {
+    const examples = (NPM_RUN.subcommands?.[0]?.subcommands ?? []).flatMap(({ name }) =>
+      Array.from(helpOf([BENCH_SCRIPT, name], NPM_RUN).matchAll(/^ {2}npm run bench -- (.*)/gm)),
+    );
+    expect(examples.length).toBeGreaterThan(20);
+    for (const [, line = ''] of examples) expect(parse(line).path[1]).toBe(words(line)[0]);
+  });
+});
+
 it.each([
+  ['bench scale', `unknown command 'scale'; see "quorate bench --help"`, 1],
   ['constructor', `unknown command 'constructor'; see "quorate --help"`, 1],
   ['node toString', `unknown command 'toString'; see "quorate node --help"`, 1],
   ['node', 'missing subcommand (list, add, decommission, replace); see "quorate node --help"', 1],

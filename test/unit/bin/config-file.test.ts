@@ -59,7 +59,7 @@ it.each([
   ['node --config FILE list', 'data = /x', { data: '/x' }],
   ['node --data /y list --config FILE', 'data = /x', { data: '/y' }],
   ['recover --data /y --config FILE', 'data = /x', { data: ['/x', '/y'] }],
-  ['bench --config FILE --repeat 2', 'repeat = 5\nseconds = 4', { repeat: 2, seconds: 4 }],
+  ['bench run bank --config FILE --repeat 2', 'repeat = 5\nseconds = 4', { repeat: 2, seconds: 4 }],
   ['bench run bank --config FILE', 'clients = 5', { clients: 5 }],
 ])('applies to quorate %s', (line, text, flags) => {
   fs.writeFileSync(file, text);

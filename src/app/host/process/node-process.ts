@@ -84,7 +84,6 @@ import { finishRecovery } from '../recovery/after-recovery.ts';
 import { damageIn, rebuildAdvice } from '../recovery/rebuild.ts';
 import { SelfRepair, keepDamagedData } from '../recovery/self-repair.ts';
 import { joinSharedPort } from '../shared-port/node-end.ts';
-import { traceTranslator } from '../source-lines.ts';
 import { NodeBackupPorts } from '../stores/node-backup-ports.ts';
 import { CallPool } from '../workers/call-pool.ts';
 import { consoleFile } from './console-files.ts';
@@ -123,8 +122,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   letHeapGrow();
   const { config, dir, service } = started;
   const counters = new Counters();
-  const translate = traceTranslator();
-  const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters, translate);
+  const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters);
   const servers: { node?: QuorateNode; etcd?: EtcdPort | undefined } = {};
   const control = new NodeControl(dir, config, log, () => servers.node?.isReady === true);
   warnOfHeap(config, log);
@@ -139,7 +137,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const known = new SavedMembership(dir, config, log);
   const mayRepair = (): boolean => config.settings.selfRepair && membersOf(known.config).length > 1;
   const repair = new SelfRepair(dir, log, mayRepair);
-  const onFatal = fatalErrorHandler({ known, repair }, dir, log, translate);
+  const onFatal = fatalErrorHandler({ known, repair }, dir, log);
   process.on('uncaughtException', onFatal);
   process.on('unhandledRejection', onFatal);
   const demo = await DemoNode.ofProcess(config.nodeId);
@@ -241,13 +239,12 @@ function fatalErrorHandler(
   { known, repair }: Pick<ProcessServices, 'known' | 'repair'>,
   dir: string,
   log: Logger,
-  translate: (text: string) => string,
 ): (error: unknown) => never {
   return (error) => {
     const isRepaired = repair.scheduleRepair(error);
     const text = isRepaired
       ? `${error.message}; the node will be rebuilt from the other members at its next start`
-      : translate(describeFatalError(error, known.config, dir));
+      : describeFatalError(error, known.config, dir);
     log.error({ error: text }, 'node: cannot go on');
     process.stderr.write(`quorate: ${text}\n`);
     if (isRepaired) process.exit(RESTART_TO_REPAIR);

@@ -34,7 +34,7 @@ async function start(schema: string) {
   return { a, b };
 }
 
-it('a function without a rule fails the build, and would get the safe choice', () => {
+it('a function without a rule fails the check, and would get the safe choice', () => {
   const added = { name: 'added', volatility: 'stable' } as const;
   checkReplayRules(nativeFunctions());
   expect(() => checkReplayRules([...nativeFunctions(), added])).toThrow('add a rule for added()');

@@ -1,0 +1,4 @@
+/** The entry point of `quorate/coord`. */
+import './require-node.mjs';
+
+export * from '../../coord/index.ts';
