@@ -2,9 +2,12 @@
 import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import fs from 'node:fs';
-import type http from 'node:http';
+import http from 'node:http';
+import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
+import { inspect } from 'node:util';
 import pg from 'pg';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { issueAuthority, issueForNode } from '../../src/app/host/certificates/issue-certificate.ts';
@@ -235,6 +238,29 @@ it.for([
 });
 
 describe('proxies', () => {
+  /** Returns a server's certificate and key, from a CA of its own. */
+  async function tlsFor(host: string): Promise<{ cert: string; key: string; authority: string }> {
+    const lifetime = { nowMs: Date.now(), days: 1 };
+    const authority = await issueAuthority(lifetime);
+    const { certificate: cert, key } = await issueForNode(authority, [host], lifetime);
+    return { cert, key, authority: authority.certificate };
+  }
+
+  /** Has the effect of `NODE_EXTRA_CA_CERTS`, which Node.js reads only at its start. */
+  function trustInProcess(authority: string): void {
+    const before = getCACertificates();
+    setDefaultCACertificates([authority]);
+    onTestFinished(() => setDefaultCACertificates(before));
+  }
+
+  function throughProxy(backupS3Endpoint: string, authority: string): ObjectStore {
+    const backupS3Ca = fileWith('ca', authority);
+    return portsOf({ backupS3Endpoint, backupS3Proxy: 'env', backupS3Ca }).open(
+      LOCATION,
+      () => true,
+    );
+  }
+
   it('forward plain requests, which can name the bucket in the host', async () => {
     const proxy = await startProxy(endpoint.port);
     const ports = portsOf({
@@ -254,30 +280,93 @@ describe('proxies', () => {
     ]);
   });
 
-  it.for(['http', 'https'])(
-    'tunnel TLS over %s with a login, and the certificate is checked',
-    async (protocol) => {
-      const lifetime = { nowMs: Date.now(), days: 1 };
-      const authority = issueAuthority(lifetime);
-      const tlsFor = (host: string): { cert: string; key: string } => {
-        const { certificate: cert, key } = issueForNode(authority, [host], lifetime);
-        return { cert, key };
-      };
-      const { port } = await serve(s3.handle, tlsFor('s3.invalid'));
-      const proxy = await startProxy(port, protocol === 'https' ? tlsFor('127.0.0.1') : undefined);
-      const backupS3Ca = fileWith('ca', authority.certificate);
-      const at = (host: string): ObjectStore =>
-        portsOf({ backupS3Endpoint: `https://${host}`, backupS3Proxy: 'env', backupS3Ca }).open(
-          LOCATION,
-        );
-      proxy.login = 'me:p@ss';
-      stubEnv({ HTTPS_PROXY: proxy.origin.replace('//', '//me:p%40ss@') });
-      expect(await put(at('s3.invalid'), 'a')).toBe(true);
+  it.for([
+    ['http', 'http'],
+    ['http', 'https'],
+    ['https', 'http'],
+    ['https', 'https'],
+  ])('carry %s over %s with a login', async ([protocol, proxyProtocol]) => {
+    const [forServer, forProxy] = [await tlsFor('s3.invalid'), await tlsFor('127.0.0.1')];
+    const { port } = await serve(s3.handle, protocol === 'https' ? forServer : undefined);
+    const proxy = await startProxy(port, proxyProtocol === 'https' ? forProxy : undefined);
+    trustInProcess(forProxy.authority);
+    const open = (): ObjectStore => throughProxy(`${protocol}://s3.invalid`, forServer.authority);
+    proxy.login = 'me:p@ss%';
+    const url = proxy.origin.replace('//', '//me:p%40ss%@');
+    stubEnv({ [`${protocol}_proxy`.toUpperCase()]: url });
+    const store = open();
+    expect([await put(store, 'a', 'text'), await textOf(store, 'a')]).toEqual([true, 'text']);
+    if (protocol === 'https') {
       expect(proxy.seen).toEqual(['CONNECT s3.invalid:443']);
       expect(s3.requests[0]?.headers['proxy-authorization']).toBeUndefined();
-      await expect(put(at('other.invalid'), 'a')).rejects.toThrow('not trusted');
-      proxy.login = 'me:changed';
-      await expect(put(at('s3.invalid'), 'a')).rejects.toThrow(/the proxy refused .*407\)$/);
+    } else expect(proxy.seen[1]).toBe('PUT http://s3.invalid/bucket/b/a');
+
+    proxy.login = 'me:changed';
+    proxy.seen.length = 0;
+    const error: unknown = await put(open(), 'a').catch((thrown: unknown) => thrown);
+    expect(String(error)).toMatch(/the proxy (refused|requires) .*407\)$/);
+    expect(inspect(error)).not.toMatch(new RegExp(`p@ss|p%40ss|${btoa('me:p@ss%')}`));
+    expect(proxy.seen).toHaveLength(1);
+  });
+
+  it.for([
+    ['s3.invalid', 'other.invalid'],
+    ['127.0.0.2', '127.0.0.1'],
+    ['::1', '127.0.0.1'],
+  ])('do not hide that the certificate of %s is not for %s', async ([host = '', other]) => {
+    const tls = await tlsFor(host);
+    const proxy = await startProxy((await serve(s3.handle, tls)).port);
+    stubEnv({ HTTPS_PROXY: proxy.origin });
+    const at = (name?: string): ObjectStore =>
+      throughProxy(`https://${name}:${endpoint.port}`, tls.authority);
+    expect(await put(at(host === '::1' ? '[::1]' : host), 'a')).toBe(true);
+    await expect(put(at(other), 'a')).rejects.toThrow('not trusted');
+  });
+
+  it.for(['http', 'https'])('get no request for %s if they are not trusted', async (protocol) => {
+    const tls = await tlsFor('127.0.0.1');
+    const proxy = await startProxy(endpoint.port, tls);
+    stubEnv({ [`${protocol}_proxy`]: proxy.origin });
+    const store = throughProxy(`${protocol}://127.0.0.1:${endpoint.port}`, tls.authority);
+    await expect(put(store, 'a')).rejects.toMatchObject({
+      message: expect.stringContaining('not trusted'),
+      hint: expect.stringContaining('NODE_EXTRA_CA_CERTS'),
+    });
+    expect([proxy.seen, s3.requests]).toEqual([[], []]);
+  });
+
+  it.for(['http', 'https'])('are not bypassed for %s when they are down', async (protocol) => {
+    const tls = await tlsFor('127.0.0.1');
+    const { origin } = await serve(s3.handle, protocol === 'https' ? tls : undefined);
+    stubEnv({ [`${protocol}_proxy`]: `127.0.0.1:${await freePort()}` });
+    await expect(put(throughProxy(origin, tls.authority), 'a')).rejects.toThrow('ECONNREFUSED');
+    expect(s3.requests).toEqual([]);
+  });
+
+  it.for(['', 'HTTP/1.1 503 Later\r\n\r\n'])(
+    'are waited for while they answer CONNECT with %j',
+    async (reply) => {
+      const { origin, server } = await serve(s3.handle);
+      const tls = await tlsFor('s3.invalid');
+      const { port } = await serve(s3.handle, tls);
+      let refusals = 0;
+      let hasServed = false;
+      server.on('connect', (_, client) => {
+        client.on('error', () => undefined);
+        if (hasServed && refusals < 10) {
+          refusals++;
+          return void client.end(reply);
+        }
+        hasServed = true;
+        client.write('HTTP/1.1 200 OK\r\n\r\n');
+        client
+          .pipe(net.connect(port, '127.0.0.1').on('error', () => client.destroy()))
+          .pipe(client);
+      });
+      s3.intercept = (_, response) => !response.setHeader('connection', 'close');
+      stubEnv({ HTTPS_PROXY: origin });
+      expect(await put(throughProxy('https://s3.invalid', tls.authority), 'a')).toBe(true);
+      expect(refusals).toBe(10);
     },
   );
 
@@ -477,6 +566,12 @@ describe('credentials of the AWS SDK', () => {
     fileWith('token', 'expired');
     await expect(keyOf(awsStore())).rejects.toThrow('The token is old.');
     expect(aws.issued).toBe(0);
+  });
+
+  it('do not use the proxy of NODE_USE_ENV_PROXY, for a metadata service or for S3', async () => {
+    const proxy = await startProxy(aws.port);
+    onTestFinished(http.setGlobalProxyFromEnv({ http_proxy: proxy.origin }));
+    expect([await keyOf(awsStore()), proxy.seen]).toEqual(['ROLE1', []]);
   });
 
   it('use the proxy for STS, but not for a metadata service', async () => {

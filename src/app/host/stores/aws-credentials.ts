@@ -8,6 +8,7 @@
  * The cache is kept here, and each renewal gets a new provider, because the SDK's cache would wait forever for a call
  * that hangs. If a renewal fails, the old credentials are used until S3 rejects them.
  */
+import http from 'node:http';
 import { createRequire } from 'node:module';
 import os from 'node:os';
 import { untilAborted } from '../../../../base/cancellation.ts';
@@ -126,6 +127,9 @@ export class AwsCredentials implements CredentialSource {
     // The SDK is loaded here, because most nodes never need it.
     const sdk = createRequire(import.meta.url)('#aws-sdk') as typeof Sdk;
     const { defaultProvider, fromIni, getProfileName, parseKnownFiles } = sdk;
+    // The SDK calls an instance's metadata service through the global agent, which NODE_USE_ENV_PROXY gives a proxy.
+    // The proxy would read the credentials, or return those of its own instance.
+    http.globalAgent = new http.Agent();
     const profile = (await parseKnownFiles({ ignoreCache: true }))[getProfileName({})] ?? {};
     const { AWS_PROFILE, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION } = process.env;
     const usesVariables = !AWS_PROFILE && Boolean(AWS_ACCESS_KEY_ID && AWS_SECRET_ACCESS_KEY);
@@ -146,14 +150,14 @@ export class AwsCredentials implements CredentialSource {
 
   /** Calls of STS and SSO take the same proxy as S3. The SDK contacts metadata services directly. */
   async #send(request: SdkRequest, signal: AbortSignal): Promise<object> {
-    const { method, protocol, hostname, port, path, query, headers } = request;
+    const { method, protocol, hostname, port, path, query, headers, body: content = '' } = request;
     const url = new URL(`${protocol}//${hostname}${port === undefined ? '' : `:${port}`}${path}`);
     url.search = new URLSearchParams(query).toString();
-    const body = request.body === undefined ? [] : [Buffer.from(request.body)];
+    const body = [typeof content === 'string' ? Buffer.from(content) : content];
     const limits = { idleMs: this.#idleMs, partOf: () => ({ offset: 0, length: REPLY_BYTES_MAX }) };
-    const route = this.#routes.to(url);
+    const agent = this.#routes.agentFor(url);
     const reply = await exchange(
-      { method, url, headers, body, route, ca: undefined, ...limits },
+      { method, url, headers, body, agent, ca: undefined, ...limits },
       signal,
     );
     return { response: { statusCode: reply.status, headers: reply.headers, body: reply.body } };

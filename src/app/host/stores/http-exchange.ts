@@ -4,8 +4,7 @@
  */
 import type http from 'node:http';
 import { groupsOf, sizeOfParts } from './byte-pieces.ts';
-import type { HttpRoute } from './http-routes.ts';
-import { startRequest } from './http-routes.ts';
+import { moduleOf } from './http-routes.ts';
 
 const PIECE_BYTES = 64 << 10;
 /** An exchange that is slower than this on average fails, after a grace of four idle timeouts. */
@@ -18,7 +17,7 @@ export interface HttpRequest {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: readonly Uint8Array[];
-  readonly route: HttpRoute;
+  readonly agent: http.Agent;
   /** Certificates to trust instead of the usual authorities. */
   readonly ca: string | undefined;
   readonly idleMs: number;
@@ -37,10 +36,11 @@ export interface HttpResponse {
 export class HttpTimeout extends Error {}
 
 export function exchange(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
-  const { method, url, headers, body, route, ca, idleMs } = request;
+  const { method, url, headers, body, agent, ca, idleMs } = request;
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const outgoing = startRequest(url, route, { method, headers, ca });
+    const options = { method, headers, agent, ca, rejectUnauthorized: true };
+    const outgoing = moduleOf(url).request(url, options);
     const startMs = performance.now();
     let timer: NodeJS.Timeout | undefined;
     let movedBytes = 0;

@@ -1,35 +1,22 @@
-/** Decides how a request reaches its server: directly, or through the HTTP proxy of `--backup-s3-proxy`. */
+/**
+ * Decides how a request reaches its server: directly, or through the HTTP proxy of `--backup-s3-proxy`.
+ *
+ * Node's agent talks to the proxy, but does not get the environment. It would silently bypass a proxy whose URL has no
+ * scheme or an unknown one, and would ignore CIDR blocks in `NO_PROXY` and the subdomains of an entry like `example.com`.
+ */
 import http from 'node:http';
 import https from 'node:https';
 import net from 'node:net';
 import { unescape } from 'node:querystring';
-import type { Duplex } from 'node:stream';
-import tls from 'node:tls';
 import { BackupError } from '../../../../base/kv/backups.ts';
 
 /** An idle connection is closed before a server or a firewall is likely to drop it. */
 const POOLING = { keepAlive: true, maxFreeSockets: 8, timeout: 15_000 };
 
-export interface HttpRoute {
-  readonly agent: http.Agent;
-  /** The proxy that gets the request itself. A request for `https:` uses the agent's tunnel instead. */
-  readonly forwarder: URL | undefined;
-}
-
-/** The proxy has answered CONNECT with an error. */
-export class TunnelRefused extends Error {
-  readonly status: number;
-
-  constructor(status: number) {
-    super(`the proxy refused the connection (HTTP ${status})`);
-    this.status = status;
-  }
-}
-
 export class HttpRoutes {
   readonly #setting: string | undefined;
   /** One for each protocol and proxy, so at most four. */
-  readonly #routes = new Map<string, HttpRoute>();
+  readonly #agents = new Map<string, http.Agent>();
 
   /** `setting` is the proxy's URL, or `env`. Without it, the environment is ignored. */
   constructor(setting: string | undefined) {
@@ -40,12 +27,10 @@ export class HttpRoutes {
     return this.#setting !== undefined;
   }
 
-  to(url: URL): HttpRoute {
+  agentFor(url: URL): http.Agent {
     const proxy = this.#proxyFor(url);
     const key = `${url.protocol} ${proxy?.href}`;
-    const route = this.#routes.get(key) ?? newRoute(url, proxy);
-    this.#routes.set(key, route);
-    return route;
+    return this.#agents.getOrInsertComputed(key, () => newAgent(url, proxy));
   }
 
   #proxyFor(url: URL): URL | undefined {
@@ -55,7 +40,7 @@ export class HttpRoutes {
     const value = variable(name);
     if (value === '') return undefined;
     const text = value.includes('://') ? value : `http://${value}`;
-    if (/^https?:/i.test(text) && URL.canParse(text)) return new URL(text);
+    if (/^https?:/i.test(text) && URL.canParse(text)) return withEncodedLogin(new URL(text));
     // The value may contain a password.
     throw new BackupError(
       'not_configured',
@@ -63,6 +48,13 @@ export class HttpRoutes {
       'Set it to http://[USER:PASSWORD@]HOST:PORT, and restart the node.',
     );
   }
+}
+
+/** Node's agent throws on a login with a `%` that begins no escape sequence. */
+function withEncodedLogin(proxy: URL): URL {
+  proxy.username = encodeURIComponent(unescape(proxy.username));
+  proxy.password = encodeURIComponent(unescape(proxy.password));
+  return proxy;
 }
 
 function variable(name: string): string {
@@ -99,80 +91,12 @@ function portOf(url: URL): number {
   return Number(url.port || (url.protocol === 'https:' ? 443 : 80));
 }
 
-function newRoute(url: URL, proxy: URL | undefined): HttpRoute {
-  if (proxy !== undefined && url.protocol === 'https:')
-    return { agent: new TunnelAgent(proxy), forwarder: undefined };
-  return { agent: new (moduleOf(proxy ?? url).Agent)(POOLING), forwarder: proxy };
+/** A request for `https:` is tunneled with CONNECT, so the proxy cannot read it. */
+function newAgent(url: URL, proxy: URL | undefined): http.Agent {
+  const proxyEnv = { http_proxy: proxy?.href, https_proxy: proxy?.href };
+  return new (moduleOf(url).Agent)({ ...POOLING, proxyEnv });
 }
 
-function moduleOf({ protocol }: URL): typeof http | typeof https {
+export function moduleOf({ protocol }: URL): typeof http | typeof https {
   return protocol === 'https:' ? https : http;
-}
-
-type RequestOptions = Omit<https.RequestOptions, 'headers'> & {
-  readonly headers: Readonly<Record<string, string>>;
-};
-
-export function startRequest(
-  url: URL,
-  route: HttpRoute,
-  given: RequestOptions,
-): http.ClientRequest {
-  const options = { ...given, agent: route.agent, rejectUnauthorized: true };
-  if (route.forwarder === undefined) return moduleOf(url).request(url, options);
-  const headers = { ...options.headers, host: url.host };
-  return askProxy(route.forwarder, { ...options, path: url.href, headers });
-}
-
-function askProxy(proxy: URL, options: RequestOptions): http.ClientRequest {
-  const headers = { ...options.headers };
-  if (proxy.username !== '') {
-    const login = Buffer.from(`${unescape(proxy.username)}:${unescape(proxy.password)}`);
-    headers['proxy-authorization'] = `Basic ${login.toString('base64')}`;
-  }
-  const host = hostOf(proxy);
-  // Without this, the proxy's certificate would be checked against the Host header.
-  const servername = net.isIP(host) === 0 ? host : '';
-  return moduleOf(proxy).request({ ...options, host, port: portOf(proxy), servername, headers });
-}
-
-/** Opens each connection with CONNECT. TLS then runs between the node and the server, and the proxy cannot read it. */
-class TunnelAgent extends https.Agent {
-  readonly #proxy: URL;
-
-  constructor(proxy: URL) {
-    super(POOLING);
-    this.#proxy = proxy;
-  }
-
-  override createConnection(
-    options: https.RequestOptions,
-    callback?: (error: Error | null, stream: Duplex) => void,
-  ): undefined {
-    const done = callback as (error: Error | null, stream?: Duplex) => void;
-    const host = options.host ?? '';
-    const path = `${net.isIPv6(host) ? `[${host}]` : host}:${options.port}`;
-    const request = askProxy(this.#proxy, {
-      method: 'CONNECT',
-      path,
-      headers: { host: path },
-      agent: false,
-      ca: options.ca,
-      rejectUnauthorized: true,
-      timeout: POOLING.timeout,
-    });
-    request.on('error', done);
-    request.on('timeout', () => request.destroy(new Error('the proxy did not respond')));
-    request.on('connect', ({ statusCode = 0 }, socket) => {
-      socket.setTimeout(0);
-      if (statusCode >= 200 && statusCode < 300) {
-        done(null, tls.connect({ ...(options as tls.ConnectionOptions), socket }));
-      } else {
-        socket.destroy();
-        done(new TunnelRefused(statusCode));
-      }
-    });
-    request.end();
-    return undefined;
-  }
 }

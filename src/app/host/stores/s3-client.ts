@@ -12,7 +12,6 @@ import { errnoOf } from './file-queue.ts';
 import type { HttpRequest, HttpResponse } from './http-exchange.ts';
 import { HttpTimeout, exchange } from './http-exchange.ts';
 import type { HttpRoutes } from './http-routes.ts';
-import { TunnelRefused } from './http-routes.ts';
 import type { S3ErrorFields } from './s3-replies.ts';
 import {
   ENDPOINT_HINT,
@@ -24,6 +23,9 @@ import {
 import type { S3Credentials } from './secret-files.ts';
 
 const ERROR_BYTES_MAX = 64 << 10;
+const CA_HINT = 'If the server uses a private certificate authority, name it with --backup-s3-ca.';
+const PROXY_CA_HINT =
+  "Name that of an HTTPS proxy with NODE_EXTRA_CA_CERTS in the node's environment.";
 const EMPTY_SHA256 = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
 
 export interface S3Timeouts {
@@ -117,9 +119,9 @@ export class S3Client {
         length: ERROR_BYTES_MAX,
       };
     const { idleMs } = this.timeouts;
-    const route = routes.to(url);
+    const agent = routes.agentFor(url);
     const response = await exchange(
-      { method, url, headers, body, route, ca, idleMs, partOf, onInterrupted },
+      { method, url, headers, body, agent, ca, idleMs, partOf, onInterrupted },
       signal,
     );
     const error = isSuccess(response.status) ? undefined : await parseError(response, credentials);
@@ -141,19 +143,12 @@ export class S3Client {
     const errno = errnoOf(error);
     const message = withoutNodeAdvice((error as Error).message);
     if (/CERT|UNABLE_TO_VERIFY/.test(errno)) {
-      const hint =
-        'If the server uses a private certificate authority, name it with --backup-s3-ca.';
+      const hint = this.#options.routes.mayUseProxy ? `${CA_HINT} ${PROXY_CA_HINT}` : CA_HINT;
       return new S3Failure('store_unavailable', `the server is not trusted: ${message}`, hint);
     }
     // A load balancer without a healthy server accepts connections, and then resets them.
     const retry = this.#hasAnswered || errno === 'ECONNRESET' ? 'patiently' : 'briefly';
-    if (error instanceof TunnelRefused)
-      return new S3Failure(
-        'store_unavailable',
-        message,
-        PROXY_HINT,
-        error.status < 500 ? 'never' : retry,
-      );
+    if (errno === 'ERR_PROXY_TUNNEL') return tunnelFailure(error as TunnelError, retry);
     const reason =
       error instanceof HttpTimeout ? message : `the connection failed (${errno || message})`;
     const hint = this.#options.routes.mayUseProxy
@@ -161,6 +156,35 @@ export class S3Client {
       : ENDPOINT_HINT;
     return new S3Failure('store_unavailable', reason, hint, retry);
   }
+}
+
+/** The error of Node's agent for a failed CONNECT. It has a status if the proxy has answered. */
+interface TunnelError {
+  readonly statusCode?: number;
+  readonly proxyTunnelTimeout?: number;
+}
+
+/** Node's message is not used, because it quotes the proxy's status line, which could repeat the login. */
+function tunnelFailure(error: TunnelError, retry: S3Failure['retry']): S3Failure {
+  const { statusCode, proxyTunnelTimeout } = error;
+  if (statusCode !== undefined) {
+    const reason = `the proxy refused the connection (HTTP ${statusCode})`;
+    return new S3Failure(
+      'store_unavailable',
+      reason,
+      PROXY_HINT,
+      statusCode < 500 ? 'never' : retry,
+    );
+  }
+  if (proxyTunnelTimeout !== undefined)
+    return new S3Failure('store_unavailable', 'the proxy did not respond', PROXY_HINT, retry);
+  // Like a reset, this is what a load balancer without a healthy proxy does.
+  return new S3Failure(
+    'store_unavailable',
+    'the proxy closed the connection',
+    PROXY_HINT,
+    'patiently',
+  );
 }
 
 function isSuccess(status: number): boolean {
