@@ -53,10 +53,10 @@ async function sql(text: string, node = 1, database = DATABASE): Promise<void> {
 
 beforeAll(async () => {
   const life = { nowMs: Date.now(), days: 90 };
-  const authority = issueAuthority(life);
+  const authority = await issueAuthority(life);
   const pairs = {
-    node: issueForNode(authority, ['127.0.0.1'], life),
-    machine: issueForClient(authority, 'machine', life),
+    node: await issueForNode(authority, ['127.0.0.1'], life),
+    machine: await issueForClient(authority, 'machine', life),
   };
   fs.writeFileSync(at('ca.crt'), authority.certificate);
   for (const [name, { certificate, key }] of Object.entries(pairs)) {

@@ -164,8 +164,8 @@ describe.runIf(wantsMinio())('the S3 store', () => {
 
   it('trusts a private authority only if it is configured', async () => {
     const lifetime = { nowMs: Date.now(), days: 1 };
-    const authority = issueAuthority(lifetime);
-    const { certificate: cert, key } = issueForNode(authority, ['127.0.0.1'], lifetime);
+    const authority = await issueAuthority(lifetime);
+    const { certificate: cert, key } = await issueForNode(authority, ['127.0.0.1'], lifetime);
     const backupS3Endpoint = `https://127.0.0.1:${await listen(https.createServer({ cert, key }, forward))}`;
     const untrusting = portsOf({ backupS3Endpoint }).open(location);
     await expectFailure(put(untrusting, 'a'), 'store_unavailable', 'not trusted');

@@ -39,7 +39,7 @@ interface CertOptions {
 }
 
 /** `subject` is the list of hosts for a node, or the role for a client. */
-export function runCert(kind: CertKind, subject: string, values: CertFlags): number {
+export async function runCert(kind: CertKind, subject: string, values: CertFlags): Promise<number> {
   if (kind === 'ca' && values.ca !== undefined) {
     throw new ConfigError('"cert ca" does not accept --ca: it writes the new CA to --certs');
   }
@@ -49,9 +49,9 @@ export function runCert(kind: CertKind, subject: string, values: CertFlags): num
     days: values.days,
     isOverwriting: values.overwrite,
   };
-  if (kind === 'ca') makeAuthority(order);
-  else if (kind === 'node') makeNode(subject, order);
-  else makeClient(subject, order);
+  if (kind === 'ca') await makeAuthority(order);
+  else if (kind === 'node') await makeNode(subject, order);
+  else await makeClient(subject, order);
   return 0;
 }
 
@@ -59,11 +59,11 @@ export function runCert(kind: CertKind, subject: string, values: CertFlags): num
  * Creates a new CA. Earlier CAs that have not expired stay in `ca.crt`, so that certificates can be rotated one at a
  * time.
  */
-function makeAuthority(order: CertOptions): void {
+async function makeAuthority(order: CertOptions): Promise<void> {
   const file = path.join(order.dir, 'ca.crt');
   const older = fs.existsSync(file) ? certificatesIn(fs.readFileSync(file, 'utf8'), file) : [];
   if (older.length > 0) checkFree(file, order);
-  const pair = issueAuthority(lifetimeOf(order, CA_DAYS));
+  const pair = await issueAuthority(lifetimeOf(order, CA_DAYS));
   const valid = older.filter(({ validTo }) => Date.parse(validTo) > Date.now());
   writePair(order, 'ca', {
     ...pair,
@@ -77,26 +77,26 @@ function makeAuthority(order: CertOptions): void {
   print(`${path.join(order.dir, 'ca.key')} is the CA's signing key: do not copy it to the servers`);
 }
 
-function makeNode(list: string, order: CertOptions): void {
+async function makeNode(list: string, order: CertOptions): Promise<void> {
   const hosts = list.split(',').map((host) => host.trim());
   const wrong = hosts.find((host) => net.isIP(host) === 0 && !HOST_NAME.test(host));
   if (wrong !== undefined) {
     throw new ConfigError(`"${wrong}" is not a valid host name or IP address`);
   }
-  issue(order, 'node', (authority, lifetime) => issueForNode(authority, hosts, lifetime));
+  await issue(order, 'node', (authority, lifetime) => issueForNode(authority, hosts, lifetime));
   print(
     `${order.dir} is ready for the node at ${hosts.join(', ')}: pass it to quorate start --certs DIR`,
   );
 }
 
-function makeClient(role: string, order: CertOptions): void {
+async function makeClient(role: string, order: CertOptions): Promise<void> {
   if (role === '' || role.length > ROLE_CHARS_MAX) {
     throw new ConfigError(
       `the role name in a certificate must have 1 to ${ROLE_CHARS_MAX} characters`,
     );
   }
   const name = `client.${encodeURIComponent(role)}`;
-  issue(order, name, (authority, lifetime) => issueForClient(authority, role, lifetime));
+  await issue(order, name, (authority, lifetime) => issueForClient(authority, role, lifetime));
   const at = path.join(order.dir, name);
   const ca = path.join(order.dir, 'ca.crt');
   print(
@@ -104,13 +104,13 @@ function makeClient(role: string, order: CertOptions): void {
   );
 }
 
-function issue(
+async function issue(
   order: CertOptions,
   name: string,
-  make: (authority: IssuedPair, lifetime: Lifetime) => IssuedPair,
-): void {
+  make: (authority: IssuedPair, lifetime: Lifetime) => Promise<IssuedPair>,
+): Promise<void> {
   const { authority, trusted } = readAuthority(order);
-  const pair = make(authority, lifetimeOf(order, CERTIFICATE_DAYS));
+  const pair = await make(authority, lifetimeOf(order, CERTIFICATE_DAYS));
   writePair(order, name, pair);
   if (order.caDir !== order.dir) {
     replace(path.join(order.dir, 'ca.crt'), trusted, CERTIFICATE_MODE);

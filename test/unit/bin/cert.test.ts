@@ -3,6 +3,7 @@
  * never overwrites.
  */
 import { execFileSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -89,6 +90,30 @@ describe.skipIf(LACKS.openssl)('certificates, as verified by openssl:', () => {
     expect(verify('sslclient')).toContain('OK');
     expect(() => verify('sslserver')).toThrow();
   });
+
+  it.for(['#0c0161', '"ann"', 'a\\62', 'ann,O=other', ' ann '])(
+    'the role %s is the common name exactly as given',
+    async (role) => {
+      await cert('ca', '--certs', 'DIR');
+      await cert('client', role, '--certs', 'DIR');
+      const issued = new X509Certificate(read(`client.${encodeURIComponent(role)}.crt`));
+      expect({ ...issued.toLegacyObject().subject }).toEqual({ CN: role });
+    },
+  );
+
+  it.for(['ec -pkeyopt ec_paramgen_curve:P-384', 'rsa:2048'])(
+    'a CA of another tool can sign, with the key %s',
+    async (key) => {
+      const usage = '-addext keyUsage=critical,keyCertSign';
+      openssl(
+        ...`req -x509 -newkey ${key} -nodes -subj /C=DE/CN=other ${usage} -keyout ca.key -out ca.crt`.split(
+          ' ',
+        ),
+      );
+      await cert('node', 'a.example', '--certs', 'DIR');
+      expect(openssl('verify', '-CAfile', 'ca.crt', 'node.crt')).toBe('node.crt: OK\n');
+    },
+  );
 
   it('intermediate certificate authorities are accepted', async () => {
     await cert('ca', '--certs', 'DIR');

@@ -37,8 +37,8 @@ let port = '';
 
 beforeAll(async () => {
   const life = { nowMs: Date.now(), days: 9 };
-  const authority = issueAuthority(life);
-  const own = issueForNode(authority, [host], life);
+  const authority = await issueAuthority(life);
+  const own = await issueForNode(authority, [host], life);
   fs.writeFileSync(ca, authority.certificate);
   const forClients = tls.createSecureContext({ cert: own.certificate, key: own.key });
   server = await startLocalServer({

@@ -16,8 +16,8 @@ import { serveHttp } from '../../../base/env/node/net/http-server.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 const life = { nowMs: Date.now(), days: 9 };
-const authority = issueAuthority(life);
-const own = issueForNode(authority, ['127.0.0.1'], life);
+const authority = await issueAuthority(life);
+const own = await issueForNode(authority, ['127.0.0.1'], life);
 const forClients = tls.createSecureContext({ cert: own.certificate, key: own.key });
 let server: HttpServer;
 let dir: string;

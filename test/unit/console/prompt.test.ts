@@ -58,8 +58,8 @@ hostssl db       watcher  10.0.0.0/8   scram-sha-256
 hostssl db       root     all          scram-sha-256 clientcert=verify-ca
 `;
 const life = { nowMs: Date.now(), days: 9 };
-const authority = issueAuthority(life);
-const own = issueForNode(authority, ['127.0.0.1'], life);
+const authority = await issueAuthority(life);
+const own = await issueForNode(authority, ['127.0.0.1'], life);
 const forClients = tls.createSecureContext({ cert: own.certificate, key: own.key });
 const JSON_TYPE = { 'content-type': 'application/json' };
 

@@ -44,8 +44,8 @@ async function serve(
 
 it('serves plain HTTP and TLS on the same port', async () => {
   const life = { nowMs: Date.now(), days: 9 };
-  const authority = issueAuthority(life);
-  const { certificate: cert, key } = issueForNode(authority, [HOST], life);
+  const authority = await issueAuthority(life);
+  const { certificate: cert, key } = await issueForNode(authority, [HOST], life);
   const port = await serve({
     certificates: { forClients: tls.createSecureContext({ cert, key }) },
   });

@@ -18,8 +18,8 @@ const NOW = Date.UTC(2026, 11, 24, 12);
 const DAY_MS = 86_400_000;
 const HOST = '10.0.0.1';
 const YEAR = { nowMs: NOW, days: 365 };
-const authority = issueAuthority({ nowMs: NOW, days: 3650 });
-const node = issueForNode(authority, [HOST, 'db1.example'], YEAR);
+const authority = await issueAuthority({ nowMs: NOW, days: 3650 });
+const node = await issueForNode(authority, [HOST, 'db1.example'], YEAR);
 
 let dir = '';
 beforeEach(() => {
@@ -129,7 +129,7 @@ describe('errors for unusable certificates name the file, the cause and the fix'
 
   it('a key with a password', async () => {
     const how = { type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'x' } as const;
-    write('node.key', createPrivateKey(node.key).export(how).toString());
+    write('node.key', createPrivateKey(node.key).export(how));
     expect(await refusal()).toContain(
       'DIR/node.key is protected by a passphrase, which is not supported: remove the passphrase with ' +
         '"openssl pkey -in DIR/node.key -out DIR/node.key.new", or create it with "quorate cert node',
@@ -149,24 +149,24 @@ describe('errors for unusable certificates name the file, the cause and the fix'
   });
 
   it('the key of another certificate', async () => {
-    write('node.key', issueForNode(authority, [HOST], YEAR).key);
+    write('node.key', (await issueForNode(authority, [HOST], YEAR)).key);
     expect(await refusal()).toContain('DIR/node.key does not match DIR/node.crt: copy both');
   });
 
   it('a different authority, even one with the same name', async () => {
-    write('ca.crt', issueAuthority({ nowMs: NOW, days: 1 }).certificate);
+    write('ca.crt', (await issueAuthority({ nowMs: NOW, days: 1 })).certificate);
     expect(await refusal()).toContain(
       'DIR/node.crt was signed by "O=Quorate, CN=authority of 2026-12-24", which is not in DIR/ca.crt: add',
     );
   });
 
   it("a client's certificate", async () => {
-    writePair(issueForClient(authority, 'ann', YEAR));
+    writePair(await issueForClient(authority, 'ann', YEAR));
     expect(await refusal()).toContain('DIR/node.crt is not a node certificate');
   });
 
   it('the certificate of another host', async () => {
-    writePair(issueForNode(authority, ['10.0.0.2', 'db2.example'], YEAR));
+    writePair(await issueForNode(authority, ['10.0.0.2', 'db2.example'], YEAR));
     expect(await refusal()).toBe(
       'DIR/node.crt is for 10.0.0.2,db2.example, but the other nodes connect to this node as 10.0.0.1: ' +
         'create a new certificate with "quorate cert node 10.0.0.1 --certs DIR --overwrite"',
@@ -174,12 +174,12 @@ describe('errors for unusable certificates name the file, the cause and the fix'
   });
 
   it('an expired certificate, and one that is not yet valid', async () => {
-    writePair(issueForNode(authority, [HOST], { nowMs: NOW - 2 * DAY_MS, days: 1 }));
+    writePair(await issueForNode(authority, [HOST], { nowMs: NOW - 2 * DAY_MS, days: 1 }));
     expect(await refusal()).toBe(
       'DIR/node.crt expired on 2026-12-23 12:00 UTC, and the time on this machine is 2026-12-24 12:00 UTC: ' +
         'create a new certificate with "quorate cert node 10.0.0.1 --certs DIR --overwrite"',
     );
-    writePair(issueForNode(authority, [HOST], { nowMs: NOW + 2 * DAY_MS, days: 1 }));
+    writePair(await issueForNode(authority, [HOST], { nowMs: NOW + 2 * DAY_MS, days: 1 }));
     expect(await refusal()).toContain(
       'DIR/node.crt is not valid before 2026-12-25 12:00 UTC, and the time on this machine is ' +
         '2026-12-24 12:00 UTC: correct the clock, or create a new certificate',
@@ -187,21 +187,21 @@ describe('errors for unusable certificates name the file, the cause and the fix'
   });
 
   it('an authority that has expired', async () => {
-    const old = issueAuthority({ nowMs: NOW - 9 * DAY_MS, days: 8 });
+    const old = await issueAuthority({ nowMs: NOW - 9 * DAY_MS, days: 8 });
     write('ca.crt', old.certificate);
     // An expired CA can still sign, but the certificate then expires together with the CA.
-    writePair(issueForNode(old, [HOST], YEAR));
+    writePair(await issueForNode(old, [HOST], YEAR));
     expect(await refusal()).toContain('DIR/node.crt expired on 2026-12-23 12:00 UTC');
   });
 });
 
 describe('active certificates', () => {
   it('may be signed by any of several authorities', async () => {
-    const other = issueAuthority({ nowMs: NOW, days: 10 });
+    const other = await issueAuthority({ nowMs: NOW, days: 10 });
     write('ca.crt', other.certificate + authority.certificate);
     const { certificates } = await watch();
     expect(certificates.status).toEqual({ expiresMs: NOW + 365 * DAY_MS, warning: undefined });
-    writePair(issueForNode(other, [HOST], YEAR));
+    writePair(await issueForNode(other, [HOST], YEAR));
     await certificates.reload();
     expect(certificates.status.expiresMs).toBe(NOW + 10 * DAY_MS);
   });
@@ -212,7 +212,7 @@ describe('active certificates', () => {
     await lookAt(NOW + 1);
     expect(certificates.forPeers).toBe(forPeers);
 
-    const next = issueForNode(authority, [HOST, 'db1.example'], { nowMs: NOW, days: 500 });
+    const next = await issueForNode(authority, [HOST, 'db1.example'], { nowMs: NOW, days: 500 });
     write('node.crt', next.certificate);
     await lookAt(NOW + 2);
     await lookAt(NOW + 60_000);

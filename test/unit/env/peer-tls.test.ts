@@ -25,8 +25,8 @@ const A = nodeId(1);
 const B = nodeId(2);
 const DAY_MS = 86_400_000;
 const YEAR = { nowMs: Date.now(), days: 365 };
-const authority = issueAuthority(YEAR);
-const good = issueForNode(authority, [LOOPBACK], YEAR);
+const authority = await issueAuthority(YEAR);
+const good = await issueForNode(authority, [LOOPBACK], YEAR);
 
 afterEach(stopEndpoints);
 
@@ -71,12 +71,12 @@ describe('nodes with certificates', () => {
   });
 
   it('use new certificates for new connections, and keep existing connections', async () => {
-    const other = issueAuthority(YEAR);
+    const other = await issueAuthority(YEAR);
     const both = other.certificate + authority.certificate;
     const certificates = { ...shown(good, both) };
     const { a, b, at } = await pair(certificates, shown(good, both));
     await until(a, () => a.events.includes('up 2'));
-    certificates.forPeers = shown(issueForNode(other, [LOOPBACK], YEAR), both).forPeers;
+    certificates.forPeers = shown(await issueForNode(other, [LOOPBACK], YEAR), both).forPeers;
     a.network.send(B, Buffer.from('on the old connection'));
     await until(b, () => b.frames.length === 1);
     expect(b.events).toEqual(['up 1']);
@@ -84,31 +84,34 @@ describe('nodes with certificates', () => {
     // Restart node 2 so that it trusts only the new CA.
     await b.network.stop();
     await until(a, () => a.events.includes('down 2'));
-    const next = issueForNode(other, [LOOPBACK], YEAR);
+    const next = await issueForNode(other, [LOOPBACK], YEAR);
     const later = await startEndpoint(B, at, { certificates: shown(next, other.certificate) });
     await until(later, () => later.events.includes('up 1'));
     expect(later.logLines).toEqual([]);
   });
 });
 
-describe('both nodes log the cause of a rejection:', () => {
-  const foreign = issueAuthority({ nowMs: Date.now() - DAY_MS, days: 9 });
+describe('both nodes log the cause of a rejection:', async () => {
+  const foreign = await issueAuthority({ nowMs: Date.now() - DAY_MS, days: 9 });
   const day = new Date(Date.now() - DAY_MS).toISOString().slice(0, 10);
   const cases: [string, PeerCertificates, string][] = [
     [
       'another authority',
-      shown(issueForNode(foreign, [LOOPBACK], YEAR), foreign.certificate + authority.certificate),
+      shown(
+        await issueForNode(foreign, [LOOPBACK], YEAR),
+        foreign.certificate + authority.certificate,
+      ),
       `the certificate of node 2 was signed by "O=Quorate, CN=authority of ${day}", ` +
         'which node 1 does not trust: all nodes need the same ca.crt',
     ],
     [
       'the certificate of another host',
-      shown(issueForNode(authority, ['10.0.0.2', 'db.example'], YEAR)),
+      shown(await issueForNode(authority, ['10.0.0.2', 'db.example'], YEAR)),
       'the certificate of node 2 is for 10.0.0.2,db.example, but node 1 knows that node as 127.0.0.1',
     ],
     [
       'one that has expired',
-      shown(issueForNode(authority, [LOOPBACK], { nowMs: Date.now() - 9 * DAY_MS, days: 1 })),
+      shown(await issueForNode(authority, [LOOPBACK], { nowMs: Date.now() - 9 * DAY_MS, days: 1 })),
       'the certificate of node 2 or of its CA has expired according to the clock of node 1: ' +
         'renew the certificate, or correct the clock',
     ],
@@ -127,7 +130,10 @@ describe('both nodes log the cause of a rejection:', () => {
   });
 
   it('a certificate that is not yet valid because of clock skew', async () => {
-    const late = issueForNode(authority, [LOOPBACK], { nowMs: Date.now() + 2 * DAY_MS, days: 1 });
+    const late = await issueForNode(authority, [LOOPBACK], {
+      nowMs: Date.now() + 2 * DAY_MS,
+      days: 1,
+    });
     const { a, b } = await pair(shown(good), shown(late));
     const isLogged = (end: Endpoint): boolean =>
       end.logLines.some((text) =>
@@ -166,7 +172,7 @@ describe('connections that are not from a member', () => {
 
   it('with a client certificate, or none, are not accepted as a node', async () => {
     const a = await startEndpoint(A, await ports(), { certificates: shown(good) });
-    const { certificate: cert, key } = issueForClient(authority, 'ann', YEAR);
+    const { certificate: cert, key } = await issueForClient(authority, 'ann', YEAR);
     for (const options of [{ cert, key }, {}]) {
       const socket = await dial(options, a.network.port);
       socket.resume().write(hello);

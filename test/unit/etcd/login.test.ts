@@ -20,9 +20,9 @@ const WRONG_PASSWORD = 'etcdserver: authentication failed, invalid user ID or pa
 const INVALID_TOKEN = 'etcdserver: invalid auth token';
 const DENIED = 'etcdserver: permission denied';
 const life = { nowMs: Date.now(), days: 9 };
-const authority = issueAuthority(life);
+const authority = await issueAuthority(life);
 const ca = authority.certificate;
-const own = issueForNode(authority, ['127.0.0.1'], life);
+const own = await issueForNode(authority, ['127.0.0.1'], life);
 const header = { revision: 1 };
 
 let wire: WireServer;
@@ -139,7 +139,7 @@ it.each([
 
 it('refuses a call whose user name has passed to another role since its headers', async () => {
   wire.useRules('hostssl all all all cert');
-  const { certificate: cert, key } = issueForClient(authority, 'ann', life);
+  const { certificate: cert, key } = await issueForClient(authority, 'ann', life);
   const ann = wire.connect({ ca, cert, key });
   const withheld = ann.open('Lease/LeaseTimeToLive');
   expect(await userOf(ann)).toBe('ann');
@@ -169,9 +169,9 @@ it('applies reloaded rules to tokens and idle streams', async () => {
 it('admits the user that a valid client certificate names', async () => {
   const token = await logIn();
   const showing = ({ certificate: cert, key }: IssuedPair) => wire.connect({ ca, cert, key });
-  const ann = showing(issueForClient(authority, 'ann', life));
-  const bob = showing(issueForClient(authority, 'bob', life));
-  const forged = showing(issueForClient(issueAuthority(life), 'ann', life));
+  const ann = showing(await issueForClient(authority, 'ann', life));
+  const bob = showing(await issueForClient(authority, 'bob', life));
+  const forged = showing(await issueForClient(await issueAuthority(life), 'ann', life));
   expect(await userOf(ann)).toBe(NO_TOKEN);
   wire.useRules('hostssl all all all cert');
   expect([await userOf(ann), await userOf(bob), await userOf(forged)]).toEqual([

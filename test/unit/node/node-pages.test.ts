@@ -27,8 +27,8 @@ host    all plain    all          scram-sha-256
 hostssl all all      all          scram-sha-256
 `;
 const life = { nowMs: Date.now(), days: 9 };
-const authority = issueAuthority(life);
-const own = issueForNode(authority, ['127.0.0.1'], life);
+const authority = await issueAuthority(life);
+const own = await issueForNode(authority, ['127.0.0.1'], life);
 const forClients = tls.createSecureContext({ cert: own.certificate, key: own.key });
 const ca = authority.certificate;
 

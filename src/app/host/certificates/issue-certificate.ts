@@ -8,48 +8,24 @@
  *
  * A node distinguishes a peer's certificate from a client's by the server authentication usage.
  */
-import type { KeyObject } from 'node:crypto';
-import {
-  X509Certificate,
-  createHash,
-  createPrivateKey,
-  generateKeyPairSync,
-  randomBytes,
-  sign,
-} from 'node:crypto';
+// @peculiar/x509 needs this polyfill while it loads.
+import 'reflect-metadata';
+import { KeyObject, createPrivateKey, type webcrypto } from 'node:crypto';
 import net from 'node:net';
-import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import {
-  AlgorithmIdentifier,
-  AttributeTypeAndValue,
-  AttributeValue,
-  AuthorityKeyIdentifier,
-  BasicConstraints,
-  Certificate,
+  AuthorityKeyIdentifierExtension,
+  BasicConstraintsExtension,
   ExtendedKeyUsage,
-  Extension,
-  Extensions,
-  GeneralName,
-  KeyIdentifier,
-  KeyUsage,
+  ExtendedKeyUsageExtension,
+  type Extension,
   KeyUsageFlags,
+  KeyUsagesExtension,
   Name,
-  RelativeDistinguishedName,
-  SubjectAlternativeName,
-  SubjectKeyIdentifier,
-  SubjectPublicKeyInfo,
-  TBSCertificate,
-  Validity,
-  Version,
-  id_ce_authorityKeyIdentifier,
-  id_ce_basicConstraints,
-  id_ce_extKeyUsage,
-  id_ce_keyUsage,
-  id_ce_subjectAltName,
-  id_ce_subjectKeyIdentifier,
-  id_kp_clientAuth,
-  id_kp_serverAuth,
-} from '@peculiar/asn1-x509';
+  SubjectAlternativeNameExtension,
+  SubjectKeyIdentifierExtension,
+  X509Certificate,
+  X509CertificateGenerator,
+} from '@peculiar/x509';
 
 /** A certificate and its private key, both in PEM format. */
 export interface IssuedPair {
@@ -62,38 +38,18 @@ export interface Lifetime {
   readonly days: number;
 }
 
-const ORGANIZATION = '2.5.4.10';
-const ORGANIZATIONAL_UNIT = '2.5.4.11';
-const COMMON_NAME = '2.5.4.3';
-const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
-const SERIAL_BYTES = 16;
+const KEY_ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' };
 const DAY_MS = 86_400_000;
 /** Certificates are backdated so that hosts whose clocks are behind accept them. */
 const BACKDATED_MS = DAY_MS;
-const PEM_LINE = /.{1,64}/g;
 
-export function issueAuthority({ nowMs, days }: Lifetime): IssuedPair {
-  const { publicKey, privateKey } = newKeys();
+export function issueAuthority(lifetime: Lifetime): Promise<IssuedPair> {
   // The date in the name lets operators tell successive CAs apart.
-  const date = new Date(nowMs).toISOString().slice(0, 10);
-  const name = nameOf([
-    [ORGANIZATION, 'Quorate'],
-    [COMMON_NAME, `authority of ${date}`],
+  const date = new Date(lifetime.nowMs).toISOString().slice(0, 10);
+  return issue(undefined, lifetime, nameOf({ O: 'Quorate', CN: `authority of ${date}` }), [
+    new BasicConstraintsExtension(true, undefined, true),
+    new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
   ]);
-  const certificate = signed(
-    {
-      subject: name,
-      publicKey,
-      untilMs: nowMs + days * DAY_MS,
-      extensions: [
-        extension(id_ce_basicConstraints, new BasicConstraints({ cA: true }), true),
-        extension(id_ce_keyUsage, new KeyUsage(KeyUsageFlags.keyCertSign), true),
-      ],
-    },
-    { name, publicKey, privateKey },
-    nowMs,
-  );
-  return { certificate, key: pemOfKey(privateKey) };
 }
 
 /** Issues a node certificate. `hosts` lists every name and IP address under which the node is reached. */
@@ -101,155 +57,76 @@ export function issueForNode(
   authority: IssuedPair,
   hosts: readonly string[],
   lifetime: Lifetime,
-): IssuedPair {
-  const names = hosts.map((host) =>
-    net.isIP(host) === 0
-      ? new GeneralName({ dNSName: host })
-      : new GeneralName({ iPAddress: host }),
-  );
-  return issue(authority, lifetime, {
-    subject: nameOf([
-      [ORGANIZATION, 'Quorate'],
-      [ORGANIZATIONAL_UNIT, 'node'],
-    ]),
-    purposes: [id_kp_serverAuth, id_kp_clientAuth],
-    extensions: [extension(id_ce_subjectAltName, new SubjectAlternativeName(names))],
-  });
+): Promise<IssuedPair> {
+  return issue(authority, lifetime, nameOf({ O: 'Quorate', OU: 'node' }), [
+    ...leafExtensions([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
+    new SubjectAlternativeNameExtension(
+      hosts.map((value) => ({ type: net.isIP(value) === 0 ? 'dns' : 'ip', value })),
+    ),
+  ]);
 }
 
 export function issueForClient(
   authority: IssuedPair,
   role: string,
   lifetime: Lifetime,
-): IssuedPair {
-  return issue(authority, lifetime, {
-    subject: nameOf([[COMMON_NAME, role]]),
-    purposes: [id_kp_clientAuth],
-    extensions: [],
-  });
+): Promise<IssuedPair> {
+  const extensions = leafExtensions([ExtendedKeyUsage.clientAuth]);
+  return issue(authority, lifetime, nameOf({ CN: role }), extensions);
 }
 
-interface Holder {
-  readonly subject: Name;
-  readonly purposes: readonly string[];
-  readonly extensions: readonly Extension[];
+function leafExtensions(purposes: ExtendedKeyUsage[]): Extension[] {
+  return [
+    new BasicConstraintsExtension(false, undefined, true),
+    new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+    new ExtendedKeyUsageExtension(purposes),
+  ];
 }
 
-/** Issues a certificate that expires no later than its CA, since it could not be verified after that. */
-function issue(
-  authority: IssuedPair,
+/**
+ * Issues a certificate for a new key. It expires no later than its CA, since it could not be verified after that.
+ * Without `authority`, it is self-signed.
+ */
+async function issue(
+  authority: IssuedPair | undefined,
   { nowMs, days }: Lifetime,
-  { subject, purposes, extensions }: Holder,
-): IssuedPair {
-  const { publicKey, privateKey } = newKeys();
-  const issuer = new X509Certificate(authority.certificate);
-  const { tbsCertificate } = AsnConvert.parse(issuer.raw, Certificate);
-  const usage = new KeyUsage(KeyUsageFlags.digitalSignature);
-  const certificate = signed(
-    {
-      subject,
-      publicKey,
-      untilMs: Math.min(nowMs + days * DAY_MS, Date.parse(issuer.validTo)),
-      extensions: [
-        extension(id_ce_basicConstraints, new BasicConstraints(), true),
-        extension(id_ce_keyUsage, usage, true),
-        extension(id_ce_extKeyUsage, new ExtendedKeyUsage([...purposes])),
-        ...extensions,
-      ],
-    },
-    {
-      name: tbsCertificate.subject,
-      publicKey: issuer.publicKey,
-      privateKey: createPrivateKey(authority.key),
-    },
-    nowMs,
-  );
-  return { certificate, key: pemOfKey(privateKey) };
-}
-
-function signed(
-  of: {
-    subject: Name;
-    publicKey: KeyObject;
-    untilMs: number;
-    extensions: readonly Extension[];
-  },
-  by: { name: Name; publicKey: KeyObject; privateKey: KeyObject },
-  nowMs: number,
-): string {
-  const algorithm = new AlgorithmIdentifier({ algorithm: ECDSA_WITH_SHA256 });
-  const issuerId = new AuthorityKeyIdentifier({
-    keyIdentifier: new KeyIdentifier(keyIdOf(by.publicKey)),
+  subject: Name,
+  extensions: readonly Extension[],
+): Promise<IssuedPair> {
+  const { publicKey, privateKey } = await crypto.subtle.generateKey(KEY_ALGORITHM, true, ['sign']);
+  const issuer =
+    authority === undefined
+      ? { name: subject, publicKey, privateKey, untilMs: Infinity }
+      : issuerOf(authority);
+  const certificate = await X509CertificateGenerator.create({
+    subject,
+    publicKey,
+    issuer: issuer.name,
+    signingKey: issuer.privateKey,
+    notBefore: new Date(nowMs - BACKDATED_MS),
+    notAfter: new Date(Math.min(nowMs + days * DAY_MS, issuer.untilMs)),
+    extensions: [
+      ...extensions,
+      await SubjectKeyIdentifierExtension.create(publicKey),
+      await AuthorityKeyIdentifierExtension.create(issuer.publicKey),
+    ],
   });
-  const tbsCertificate = new TBSCertificate({
-    version: Version.v3,
-    serialNumber: newSerial(),
-    signature: algorithm,
-    issuer: by.name,
-    validity: new Validity({
-      notBefore: new Date(nowMs - BACKDATED_MS),
-      notAfter: new Date(of.untilMs),
-    }),
-    subject: of.subject,
-    subjectPublicKeyInfo: AsnConvert.parse(spkiOf(of.publicKey), SubjectPublicKeyInfo),
-    extensions: new Extensions([
-      ...of.extensions,
-      extension(id_ce_subjectKeyIdentifier, new SubjectKeyIdentifier(keyIdOf(of.publicKey))),
-      extension(id_ce_authorityKeyIdentifier, issuerId),
-    ]),
-  });
-  const signature = sign('sha256', new Uint8Array(AsnConvert.serialize(tbsCertificate)), {
-    key: by.privateKey,
-    dsaEncoding: 'der',
-  });
-  const whole = new Certificate({
-    tbsCertificate,
-    signatureAlgorithm: algorithm,
-    signatureValue: arrayOf(signature),
-  });
-  const lines = Buffer.from(AsnConvert.serialize(whole)).toString('base64').match(PEM_LINE) ?? [];
-  return ['-----BEGIN CERTIFICATE-----', ...lines, '-----END CERTIFICATE-----', ''].join('\n');
+  return {
+    certificate: `${certificate.toString('pem')}\n`,
+    key: KeyObject.from(privateKey).export({ type: 'pkcs8', format: 'pem' }),
+  };
 }
 
-function newKeys(): { publicKey: KeyObject; privateKey: KeyObject } {
-  return generateKeyPairSync('ec', { namedCurve: 'P-256' });
+function issuerOf({ certificate, key }: IssuedPair) {
+  const { subjectName, publicKey, notAfter } = new X509Certificate(certificate);
+  const algorithm = { ...(publicKey.algorithm as webcrypto.Algorithm), hash: 'SHA-256' };
+  const privateKey = createPrivateKey(key).toCryptoKey(algorithm, false, ['sign']);
+  return { name: subjectName, publicKey, privateKey, untilMs: notAfter.getTime() };
 }
 
-function pemOfKey(key: KeyObject): string {
-  return key.export({ type: 'pkcs8', format: 'pem' }).toString();
-}
-
-function spkiOf(key: KeyObject): Buffer {
-  return key.export({ type: 'spki', format: 'der' });
-}
-
-/** Computes a key identifier as RFC 5280 suggests: the SHA-1 hash of the public key's bits. */
-function keyIdOf(key: KeyObject): ArrayBuffer {
-  const { subjectPublicKey } = AsnConvert.parse(spkiOf(key), SubjectPublicKeyInfo);
-  return arrayOf(createHash('sha1').update(new Uint8Array(subjectPublicKey)).digest());
-}
-
-/** Returns a random serial number that is positive and has no leading zero byte. */
-function newSerial(): ArrayBuffer {
-  const bytes = randomBytes(SERIAL_BYTES);
-  bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
-  return arrayOf(bytes);
-}
-
-function arrayOf(bytes: Uint8Array): ArrayBuffer {
-  return new Uint8Array(bytes).buffer;
-}
-
-function extension(id: string, value: object, critical = false): Extension {
-  const extnValue = new OctetString(AsnConvert.serialize(value));
-  return new Extension({ extnID: id, critical, extnValue });
-}
-
-function nameOf(parts: readonly (readonly [type: string, value: string])[]): Name {
+/** Each value names its string type, because the library would interpret `#`, `\` and quotes in a plain string. */
+function nameOf(attributes: Readonly<Record<string, string>>): Name {
   return new Name(
-    parts.map(([type, value]) => {
-      const attribute = new AttributeValue({ utf8String: value });
-      return new RelativeDistinguishedName([new AttributeTypeAndValue({ type, value: attribute })]);
-    }),
+    Object.entries(attributes).map(([type, utf8String]) => ({ [type]: [{ utf8String }] })),
   );
 }

@@ -35,8 +35,8 @@ hostssl all all      ${HOST}/32 cert
 `;
 const DAY_MS = 86_400_000;
 const life = { nowMs: Date.now(), days: 9 };
-const authority = issueAuthority(life);
-const outsider = issueAuthority(life);
+const authority = await issueAuthority(life);
+const outsider = await issueAuthority(life);
 
 let dir: string;
 let certificates: NodeCertificates;
@@ -44,7 +44,7 @@ let server: LocalServer;
 
 beforeAll(async () => {
   dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-tls-'));
-  const own = issueForNode(authority, [HOST, 'db.example'], life);
+  const own = await issueForNode(authority, [HOST, 'db.example'], life);
   const files = {
     'ca.crt': authority.certificate,
     'node.crt': own.certificate,
@@ -95,7 +95,7 @@ async function seen(user: string, ssl: tls.ConnectionOptions | false): Promise<s
   }
 }
 
-describe('a client', () => {
+describe('a client', async () => {
   it('gets an encrypted connection if it requests one', async () => {
     expect(await seen('ann', trusted)).toBe('t TLSv1.3');
     expect(await seen('ann', { ...trusted, maxVersion: 'TLSv1.2' })).toBe('t TLSv1.2');
@@ -116,12 +116,12 @@ describe('a client', () => {
   });
 
   it('authenticates with a certificate when a rule requires one', async () => {
-    expect(await seen('bob', shown(issueForClient(authority, 'bob', life)))).toBe(
+    expect(await seen('bob', shown(await issueForClient(authority, 'bob', life)))).toBe(
       't TLSv1.3 /CN=bob',
     );
-    const ofBob = shown(issueForClient(authority, 'bob', life));
+    const ofBob = shown(await issueForClient(authority, 'bob', life));
     expect(await seen('eve', ofBob)).toBe('t TLSv1.3 /CN=bob');
-    expect(await seen('nobody', shown(issueForClient(authority, 'nobody', life)))).toBe(
+    expect(await seen('nobody', shown(await issueForClient(authority, 'nobody', life)))).toBe(
       '28000 | role "nobody" does not exist',
     );
   });
@@ -131,23 +131,23 @@ describe('a client', () => {
     ['none', undefined, invalid],
     [
       'that of another role',
-      issueForClient(authority, 'ann', life),
+      await issueForClient(authority, 'ann', life),
       '28000 | certificate authentication failed for user "bob" | The certificate was issued for "ann".',
     ],
     [
       "a node's",
-      issueForNode(authority, [HOST], life),
+      await issueForNode(authority, [HOST], life),
       '28000 | certificate authentication failed for user "bob" | The certificate was issued for no role.',
     ],
     [
       'one of another authority',
-      issueForClient(outsider, 'bob', life),
+      await issueForClient(outsider, 'bob', life),
       // OpenSSL words the reason. Nothing may follow it, such as Node.js's advice on its own flags.
       expect.stringMatching(/^28000 .* is not valid: [a-z ]*(verify|issuer)[a-z ]*\.$/),
     ],
     [
       'one that has expired',
-      issueForClient(authority, 'bob', { nowMs: Date.now() - 9 * DAY_MS, days: 1 }),
+      await issueForClient(authority, 'bob', { nowMs: Date.now() - 9 * DAY_MS, days: 1 }),
       `${invalid} | The certificate is not valid: certificate has expired.`,
     ],
   ])('that presents %s is rejected with an explanation', async (_what, pair, answer) => {
@@ -198,7 +198,7 @@ describe('direct TLS negotiation', () => {
 });
 
 it('an outgoing connection reports an untrusted server without advice on how to start Node.js', async () => {
-  const { certificate: cert, key } = issueForNode(outsider, [HOST], life);
+  const { certificate: cert, key } = await issueForNode(outsider, [HOST], life);
   const untrusted = tls.createServer({ cert, key }).listen(0, HOST);
   await once(untrusted, 'listening');
   const socket = net.connect((untrusted.address() as net.AddressInfo).port, HOST);
