@@ -1,6 +1,6 @@
 /**
  * `quorate bench coord` compares Quorate's keys, watches, locks and leases with etcd's, and checks them against their
- * benchmark targets. All cells form one group, so that both clusters stay warm.
+ * benchmark targets. Those cells form one group, so that both clusters stay warm.
  */
 import type { CoordBenchFlags } from '../flags/target-flags.ts';
 import type { BenchmarkTarget, Cell, Group, Heading } from '../targets/benchmark-target.ts';
@@ -8,6 +8,7 @@ import { limitedTo } from '../targets/benchmark-target.ts';
 import { runAndReport } from '../targets/run-and-report.ts';
 import type { Coordinator } from './coordinator.ts';
 import { EtcdCoordinator, RecipeCoordinator } from './etcd-coordinator.ts';
+import { http2Targets } from './http2-cost.ts';
 import { measureKeyRate } from './key-rates.ts';
 import { measureLeaseExpiry } from './lease-expiry.ts';
 import { measureLockRate } from './lock-rates.ts';
@@ -36,7 +37,7 @@ const MANY_WATCHERS = {
 
 export function runCoordCommand(flags: CoordBenchFlags, args: readonly string[]): Promise<number> {
   const group = [keyTargets, watchTargets, lockTargets, leaseTargets].flatMap((of) => of(flags));
-  return runAndReport([group], flags, ['bench', 'coord', ...args]);
+  return runAndReport([group, http2Targets(flags)], flags, ['bench', 'coord', ...args]);
 }
 
 export function keyTargets(flags: CoordBenchFlags): Group {

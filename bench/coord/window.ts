@@ -15,6 +15,8 @@ export interface Trial<C extends Coordinator = Coordinator> {
   readonly window: Window;
 }
 
+export const SERVER_CPU = 'server CPU, µs/op';
+
 interface Reading {
   readonly ms: number;
   /** NaN on a system without /proc. */
@@ -44,6 +46,11 @@ export class Window {
   /** Operations per second. */
   get rate(): number {
     return (this.latencies.count / this.#elapsed('ms')) * 1000;
+  }
+
+  /** Returns a new window of the same length that counts the CPU time of one server only. */
+  forServer(index: number): Window {
+    return new Window(this.#serverPids.slice(index, index + 1), this.warmUpSeconds, this.seconds);
   }
 
   open(): void {
@@ -78,7 +85,7 @@ export class Window {
     const details = {
       'median, µs': latencies.percentile(50),
       'p99, µs': latencies.percentile(99),
-      'server CPU, µs/op': this.#elapsed('serverUs') / latencies.count,
+      [SERVER_CPU]: this.#elapsed('serverUs') / latencies.count,
       'client CPU, µs/op': this.#elapsed('clientUs') / latencies.count,
       'client, % of a core': this.#elapsed('clientUs') / this.#elapsed('ms') / 10,
     };

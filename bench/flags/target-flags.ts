@@ -84,7 +84,7 @@ export const LARGE_FLAGS = {
 export type LargeBenchFlags = FlagValues<typeof LARGE_FLAGS>;
 
 export const COORD_FLAGS = {
-  only: parts('`put`, `get`, `watch`, `fanout`, `lock`, `lease` or `sql`'),
+  only: parts('`put`, `get`, `watch`, `fanout`, `lock`, `lease`, `sql` or `http2`'),
   repeat: PEERS_FLAGS.repeat,
   seconds: integer(
     'Length of each measurement. Those without a target take half as long.',
