@@ -9,10 +9,9 @@
  * that hangs. If a renewal fails, the old credentials are used until S3 rejects them.
  */
 import http from 'node:http';
-import { createRequire } from 'node:module';
 import os from 'node:os';
+import type { fromIni as FromIni } from '@aws-sdk/credential-provider-ini';
 import { untilAborted } from '../../../../base/cancellation.ts';
-import type * as Sdk from './aws-sdk.ts';
 import { exchange } from './http-exchange.ts';
 import type { HttpRoutes } from './http-routes.ts';
 import type { CredentialSource } from './s3-client.ts';
@@ -36,7 +35,7 @@ const SOURCE_SETTINGS = [
 ];
 const WITHOUT_PROFILES = { filepath: os.devNull, configFilepath: os.devNull };
 
-type Identity = Awaited<ReturnType<ReturnType<typeof Sdk.fromIni>>>;
+type Identity = Awaited<ReturnType<ReturnType<typeof FromIni>>>;
 
 interface Cached {
   readonly credentials: S3Credentials;
@@ -125,8 +124,9 @@ export class AwsCredentials implements CredentialSource {
 
   async #resolve(signal: AbortSignal): Promise<{ identity: Identity; usesProfile: boolean }> {
     // The SDK is loaded here, because most nodes never need it.
-    const sdk = createRequire(import.meta.url)('#aws-sdk') as typeof Sdk;
-    const { defaultProvider, fromIni, getProfileName, parseKnownFiles } = sdk;
+    const { fromIni } = await import('@aws-sdk/credential-provider-ini');
+    const { defaultProvider } = await import('@aws-sdk/credential-provider-node');
+    const { getProfileName, parseKnownFiles } = await import('@smithy/core/config');
     // The SDK calls an instance's metadata service through the global agent, which NODE_USE_ENV_PROXY gives a proxy.
     // The proxy would read the credentials, or return those of its own instance.
     http.globalAgent = new http.Agent();
