@@ -370,6 +370,23 @@ describe('proxies', () => {
     },
   );
 
+  it.for(['200 OK', '407 Login'])(
+    'keep no connection of a request that fails after the answer %s',
+    async (status) => {
+      const { origin, server } = await serve(s3.handle);
+      stubEnv({ HTTPS_PROXY: origin });
+      const stop = new AbortController();
+      const store = throughProxy('https://s3.invalid', (await tlsFor('s3.invalid')).authority);
+      const failure = store.remove('a', stop.signal).catch(String);
+      const [, client] = (await once(server, 'connect')) as [unknown, net.Socket];
+      onTestFinished(() => void client.destroy());
+      // The request is cancelled during its TLS handshake.
+      client.on('data', () => stop.abort('cancelled')).write(`HTTP/1.1 ${status}\r\n\r\n`);
+      await until('the end of the connection', () => client.readableEnded);
+      expect(await failure).toMatch(status === '200 OK' ? 'cancelled' : 'HTTP 407');
+    },
+  );
+
   it('are used only if the flag says so, and not for hosts in NO_PROXY', async () => {
     const proxy = await startProxy(endpoint.port);
     const remove = (backupS3Proxy?: string): Promise<void> =>

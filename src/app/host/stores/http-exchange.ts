@@ -2,9 +2,11 @@
  * Sends one HTTP request and reads a bounded part of its response. It never follows a redirect. The
  * timeouts measure progress, so a large object on a slow link succeeds while a stalled server is noticed soon.
  */
-import type http from 'node:http';
+import http from 'node:http';
+import https from 'node:https';
+import type { Duplex } from 'node:stream';
 import { groupsOf, sizeOfParts } from './byte-pieces.ts';
-import { moduleOf } from './http-routes.ts';
+import type { RequestOptions } from './http-routes.ts';
 
 const PIECE_BYTES = 64 << 10;
 /** An exchange that is slower than this on average fails, after a grace of four idle timeouts. */
@@ -39,8 +41,17 @@ export function exchange(request: HttpRequest, signal: AbortSignal): Promise<Htt
   const { method, url, headers, body, agent, ca, idleMs } = request;
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const options = { method, headers, agent, ca, rejectUnauthorized: true };
-    const outgoing = moduleOf(url).request(url, options);
+    let dialed: Duplex | undefined;
+    const onDial = (socket: Duplex): void => void (dialed = socket);
+    const options: RequestOptions = {
+      method,
+      headers,
+      agent,
+      ca,
+      rejectUnauthorized: true,
+      onDial,
+    };
+    const outgoing = (url.protocol === 'https:' ? https : http).request(url, options);
     const startMs = performance.now();
     let timer: NodeJS.Timeout | undefined;
     let movedBytes = 0;
@@ -51,7 +62,9 @@ export function exchange(request: HttpRequest, signal: AbortSignal): Promise<Htt
       isSettled = true;
       clearTimeout(timer);
       signal.removeEventListener('abort', onAbort);
-      if (!isReusable) outgoing.destroy();
+      if (isReusable) return;
+      if (outgoing.socket === null) dialed?.destroy();
+      outgoing.destroy();
     };
     const fail = (error: Error): void => {
       if (isSettled) return;

@@ -8,6 +8,8 @@ import http from 'node:http';
 import https from 'node:https';
 import net from 'node:net';
 import { unescape } from 'node:querystring';
+import type { Duplex } from 'node:stream';
+import { must } from '../../../../base/assert.ts';
 import { BackupError } from '../../../../base/kv/backups.ts';
 
 /** An idle connection is closed before a server or a firewall is likely to drop it. */
@@ -94,9 +96,22 @@ function portOf(url: URL): number {
 /** A request for `https:` is tunneled with CONNECT, so the proxy cannot read it. */
 function newAgent(url: URL, proxy: URL | undefined): http.Agent {
   const proxyEnv = { http_proxy: proxy?.href, https_proxy: proxy?.href };
-  return new (moduleOf(url).Agent)({ ...POOLING, proxyEnv });
+  return new (url.protocol === 'https:' ? TlsAgent : http.Agent)({ ...POOLING, proxyEnv });
 }
 
-export function moduleOf({ protocol }: URL): typeof http | typeof https {
-  return protocol === 'https:' ? https : http;
+export interface RequestOptions extends https.RequestOptions {
+  /** Gets the new connection of a request for `https:`, before any tunnel or handshake. */
+  readonly onDial: (socket: Duplex) => void;
+}
+
+/** Node leaves a tunnel open if the proxy refuses it or its TLS handshake stalls, so the request must close it. */
+class TlsAgent extends https.Agent {
+  override createConnection(
+    options: RequestOptions,
+    callback?: (error: Error | null, stream: Duplex) => void,
+  ): Duplex {
+    const socket = must(super.createConnection(options, callback) ?? undefined);
+    options.onDial(socket);
+    return socket;
+  }
 }
