@@ -149,8 +149,17 @@ module.exports = {
     only(
       'sql',
       '^sql/',
-      `^(${BASICS}|base/(contention|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
+      `^(${BASICS}|base/(contention|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|fflate)|module$|crypto$)`,
     ),
+    {
+      name: 'sql-takes-only-digests-and-ciphers-from-node',
+      severity: 'error',
+      from: {
+        path: '^sql/',
+        pathNot: '^sql/functions/crypto/(digests|block-ciphers|pgp-keys)\\.ts',
+      },
+      to: { path: '^crypto$' },
+    },
     ...layered(SQL_LAYERS.map((layer) => `sql/${layer}`)),
     {
       name: 'leaders-parse-no-statements',

@@ -3,13 +3,17 @@ import path from 'node:path';
 import type { RolldownOptions } from 'rolldown';
 import { defineConfig } from 'rolldown';
 import { dts } from 'rolldown-plugin-dts';
-import { hostLibraries } from './src/build/host-libraries.ts';
 import { dataNotices } from './src/build/notices.ts';
 import { pageAssets, pageNotices } from './src/build/page-assets.ts';
 import * as hostGlobals from './src/testing/host-globals.ts';
 
 const PAGE = 'src/app/console/page';
 const HOST_GLOBALS = path.resolve('src/testing/host-globals.ts');
+/** These libraries are loaded through host-require.cjs, which says why. */
+const HOST_LIBRARIES = {
+  chevrotain: path.resolve('src/build/host/chevrotain.cjs'),
+  msgpackr: path.resolve('src/build/host/msgpackr.cjs'),
+};
 
 const isPackage = (name: string): boolean => !name.startsWith('.') && !path.isAbsolute(name);
 
@@ -23,14 +27,14 @@ const product: RolldownOptions = {
     'src/testing/index': './src/testing/index.ts',
   },
   platform: 'node',
-  external: (name) => isPackage(name) && !hostLibraries.pattern.test(name),
+  external: (name) => isPackage(name) && !Object.hasOwn(HOST_LIBRARIES, name),
+  resolve: { alias: HOST_LIBRARIES },
   transform: {
     inject: Object.fromEntries(
       Object.keys(hostGlobals).map((name) => [name, [HOST_GLOBALS, name]]),
     ),
   },
   plugins: [
-    hostLibraries.plugin,
     dataNotices(),
     {
       name: 'module-type',

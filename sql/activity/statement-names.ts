@@ -2,7 +2,7 @@
  * Gives statements their query id and their text without constants. A name is remembered with the cached syntax tree or
  * plan, so that a statement that runs again is neither scanned nor hashed.
  */
-import { md5Hex } from '../functions/crypto/md5.ts';
+import { md5Hex } from '../functions/crypto/digests.ts';
 import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 import type { StatementShape } from '../parser/statement-shape.ts';
 import { shapeOf, utilityShapeOf } from '../parser/statement-shape.ts';

@@ -2,7 +2,7 @@
  * Allocates the ids of catalog objects. Ids are reserved in batches by separate small transactions, so that sessions
  * creating different objects do not block each other. A reserved id that is not used is lost.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
+import { sha256 } from '../functions/crypto/digests.ts';
 import { GROUP_IDS, RECOVERY_KEY, isGroupId } from '../../base/kv/keyspace.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { type Key, pointSpan, prefixSpan } from '../../base/span.ts';

@@ -2,10 +2,8 @@
  * Functions of built-in extensions: uuid-ossp, pgcrypto, tablefunc, and `pg_stat_statements_reset`. They are available
  * even without CREATE EXTENSION.
  */
-import { hmac } from '@noble/hashes/hmac.js';
-import { md5, sha1 } from '@noble/hashes/legacy.js';
-import { sha224, sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
-import type { CHash } from '@noble/hashes/utils.js';
+import type { DigestName } from './crypto/digests.ts';
+import { DIGEST_NAMES, digest, hmac } from './crypto/digests.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { uuidOfVersion, formatUuid } from '../types/text/uuid.ts';
 import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
@@ -36,10 +34,10 @@ function timeUuid(ctx: ClockContext & RandomContext): string {
   return uuidOfVersion(bytes, 1);
 }
 
-function named(hash: (message: Uint8Array) => Uint8Array, version: number) {
+function named(hash: DigestName, version: number) {
   return (space: string, name: string): string => {
     const head = Buffer.from(space.replaceAll('-', ''), 'hex');
-    return uuidOfVersion(hash(Buffer.concat([head, Buffer.from(name, 'utf8')])), version);
+    return uuidOfVersion(digest(hash, Buffer.concat([head, Buffer.from(name, 'utf8')])), version);
   };
 }
 
@@ -49,20 +47,16 @@ const UUIDS: readonly FunctionEntry[] = [
   entry('uuid_generate_v1', [], UUID, (ctx) => timeUuid(ctx), VOLATILE),
   entry('uuid_generate_v1mc', [], UUID, (ctx) => timeUuid(ctx), VOLATILE),
   entry('uuid_generate_v4', [], UUID, (ctx) => uuidOfVersion(ctx.randomBytes(16), 4), VOLATILE),
-  entry('uuid_generate_v3', [UUID, TEXT], UUID, named(md5, 3)),
-  entry('uuid_generate_v5', [UUID, TEXT], UUID, named(sha1, 5)),
+  entry('uuid_generate_v3', [UUID, TEXT], UUID, named('md5', 3)),
+  entry('uuid_generate_v5', [UUID, TEXT], UUID, named('sha1', 5)),
   entry('uuid_nil', [], UUID, () => formatUuid(Buffer.alloc(16))),
   ...Object.entries(SPACES).map(([name, digit]) =>
     entry(`uuid_ns_${name}`, [], UUID, () => `6ba7b81${digit}-9dad-11d1-80b4-00c04fd430c8`),
   ),
 ];
 
-const DIGESTS = new Map<string, CHash>(
-  Object.entries({ md5, sha1, sha224, sha256, sha384, sha512 }),
-);
-
-function digestOf(name: string): CHash {
-  const found = DIGESTS.get(name.toLowerCase());
+function digestOf(name: string): DigestName {
+  const found = DIGEST_NAMES.find((each) => each === name.toLowerCase());
   if (found !== undefined) return found;
   throw new SqlError('22023', `Cannot use "${name}": No such hash algorithm`);
 }
@@ -74,10 +68,10 @@ function bytesOf(value: string | Uint8Array): Uint8Array {
 const CRYPTO: readonly FunctionEntry[] = [
   ...[TEXT, BYTEA].flatMap((type) => [
     entry('digest', [type, TEXT], BYTEA, (message, name) =>
-      Buffer.from(digestOf(name)(bytesOf(message))),
+      digest(digestOf(name), bytesOf(message)),
     ),
     entry('hmac', [type, type, TEXT], BYTEA, (message, key, name) =>
-      Buffer.from(hmac(digestOf(name), bytesOf(key), bytesOf(message))),
+      hmac(digestOf(name), bytesOf(key), bytesOf(message)),
     ),
   ]),
   entry(

@@ -13,8 +13,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE, type SqlState } from '../errors/sqlstate.ts';
 import { passwordForms } from '../../base/saslprep.ts';
 import type { PasswordExchange, StretchPassword } from '../session/session-api.ts';
-import { hmac } from '@noble/hashes/hmac.js';
-import { sha256 } from '@noble/hashes/sha2.js';
+import { hmac, sha256 } from '../functions/crypto/digests.ts';
 
 const NONCE_BYTES = 18;
 const KEY_BYTES = 32;
@@ -122,10 +121,10 @@ export class ScramExchange implements PasswordExchange {
     const { secret } = this.#options;
     const { storedKey, serverKey } = secret ?? mockSecret(this.#options);
     const all = Buffer.from(`${this.#signed},${withoutProof}`, 'latin1');
-    const signature = hmac(sha256, storedKey, all);
+    const signature = hmac('sha256', storedKey, all);
     const clientKey = proof.map((byte, i) => byte ^ (signature[i] ?? 0));
     const isProven = constantTimeEqual(sha256(clientKey), storedKey);
-    const own = hmac(sha256, serverKey, all);
+    const own = hmac('sha256', serverKey, all);
     return isProven && secret !== undefined ? `v=${base64(own)}` : undefined;
   }
 
@@ -199,7 +198,7 @@ function mask(
   saltKey: string,
 ): Uint8Array {
   const signature = hmac(
-    sha256,
+    'sha256',
     Buffer.concat([serverKey, Buffer.from(saltKey)]),
     Buffer.from(claim),
   );
@@ -217,7 +216,7 @@ async function clientKeyOf(
   if (iterations < 1 || iterations > ITERATIONS_MAX) return undefined;
   for (const text of passwordForms(password)) {
     const salted = await stretch(text, Buffer.from(salt, 'base64'), iterations);
-    const clientKey = hmac(sha256, salted, Buffer.from('Client Key'));
+    const clientKey = hmac('sha256', salted, Buffer.from('Client Key'));
     if (constantTimeEqual(sha256(clientKey), storedKey)) return secret && clientKey;
   }
   return undefined;
@@ -225,7 +224,7 @@ async function clientKeyOf(
 
 /** Returns a mock secret. Its keys are random on every call, so it matches no password. */
 function mockSecret({ saltKey, user, randomBytes }: SecretOptions): ScramSecret {
-  const salt = hmac(sha256, Buffer.from(saltKey), Buffer.from(user));
+  const salt = hmac('sha256', Buffer.from(saltKey), Buffer.from(user));
   return {
     iterations: ITERATIONS,
     salt: base64(salt.subarray(0, SALT_BYTES)),

@@ -9,7 +9,7 @@
  * The gateway evaluates every part of an expression that does not depend on the row, and sends it as a parameter. The
  * leader therefore needs no session for `now()`, a setting or the cast of a literal.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
+import { sha256 } from '../functions/crypto/digests.ts';
 import { ByteWriter, type ByteReader } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { TableFence } from '../../base/kv/kv-txn.ts';

@@ -19,7 +19,7 @@ if (newest('package-lock.json') > newest(INSTALLED)) {
   );
 }
 if (newest(SOURCES) > newest(BUILT)) {
-  run('building', 'node node_modules/rolldown/bin/cli.mjs --config --logLevel=warn');
+  run('building', 'node node_modules/rolldown/bin/cli.mjs --config --silent');
 }
 
 /** Returns the latest modification time of the matching files and folders, or 0 if there is none. */

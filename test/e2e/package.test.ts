@@ -168,7 +168,9 @@ it('has the libraries as dependencies, and no copy of them', () => {
     .filter((file) => !file.includes('/page/'))
     .map(read)
     .join('\n');
-  const loaded = Array.from(code.matchAll(/\b(?:require|import)\("((?:@[\w-]+\/)?\w[\w:-]*)/g));
+  const loaded = Array.from(
+    code.matchAll(/(?:require|import|InHost)\("((?:@[\w-]+\/)?\w[\w:-]*)/g),
+  );
   const names = new Set(loaded.map(([, name = '']) => name).filter((name) => !isBuiltin(name)));
   expect([...names]).toContain('pino');
   expect([...names.difference(new Set(Object.keys(manifest.dependencies)))]).toEqual([]);
@@ -215,7 +217,9 @@ it('finds the libraries that it loads on first use', () => {
     import { createCluster } from 'quorate/testing';
     const cluster = await createCluster({ nodes: 1 });
     const languages = await cluster.query("SELECT cfgname FROM pg_ts_config WHERE cfgname NOT IN ('simple', 'yiddish')");
-    for (const { cfgname } of languages.rows) await cluster.query("SELECT to_tsvector($1::regconfig, 'nodes')", [cfgname]);
+    for (const { cfgname } of languages.rows) 
+      await cluster.query(\`CREATE TEXT SEARCH DICTIONARY plain_\${cfgname} (TEMPLATE = snowball, LANGUAGE = \${cfgname});
+        SELECT ts_lexize('plain_\${cfgname}', 'nodes')\`);
     const { rows } = await cluster.query(\`SELECT 'a' < 'B' COLLATE "de-x-icu" AS sorts, to_tsvector('greek', 'ΚΟΜΒΟΙ')::text AS stem\`);
     await cluster.close();
     console.log(languages.rows.length, rows[0].sorts, rows[0].stem);`);

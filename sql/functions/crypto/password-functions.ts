@@ -11,7 +11,7 @@ import { desCrypt } from './des-crypt.ts';
 import type { RandomContext, WaitContext } from '../eval-context.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import { md5Hex } from './md5.ts';
+import { md5Hex } from './digests.ts';
 import { optional } from '../signature.ts';
 import { threshold } from '../../../base/thresholds.ts';
 

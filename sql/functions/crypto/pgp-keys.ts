@@ -2,9 +2,8 @@
  * OpenPGP string-to-key (S2K) derivation of a key from a password (RFC 4880, section 3.7), and the supported cipher
  * codes.
  */
-import { md5, sha1 } from '@noble/hashes/legacy.js';
-import { sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
-import type { CHash } from '@noble/hashes/utils.js';
+import { createHash } from 'node:crypto';
+import type { DigestName } from './digests.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { Stepwise } from './bcrypt.ts';
 import { atOnce } from './bcrypt.ts';
@@ -30,12 +29,12 @@ export interface S2kSpecifier {
 }
 
 export const SALT_BYTES = 8;
-const DIGESTS = new Map<number, CHash>([
-  [1, md5],
-  [2, sha1],
-  [8, sha256],
-  [9, sha384],
-  [10, sha512],
+const DIGESTS = new Map<number, DigestName>([
+  [1, 'md5'],
+  [2, 'sha1'],
+  [8, 'sha256'],
+  [9, 'sha384'],
+  [10, 'sha512'],
 ]);
 const CIPHERS: readonly PgpCipher[] = [
   { code: 4, name: 'bf', keyBytes: 16 },
@@ -115,15 +114,15 @@ function* hashed({ password, recipe, keyBytes }: KeyRequest, salt: Uint8Array): 
   const once = Buffer.concat([salt, password]);
   const total = recipe.mode === 3 ? Math.max(countOf(recipe.coded), once.length) : once.length;
   const piece = Buffer.alloc(once.length * Math.ceil(PIECE_BYTES.value / once.length), once);
-  const parts = [salt];
+  let key = Buffer.of();
   // If one digest is too short for the key, each further hash is preloaded with one more zero byte.
-  for (let zeros = 0; zeros * digest.outputLen < keyBytes; zeros++) {
-    const hash = digest.create().update(new Uint8Array(zeros));
+  for (let zeros = 0; key.length < keyBytes; zeros++) {
+    const hash = createHash(digest).update(new Uint8Array(zeros));
     for (let done = 0; done < total; done += piece.length) {
       hash.update(piece.subarray(0, total - done));
       if (done % STEP_BYTES.value < piece.length) yield;
     }
-    parts.push(hash.digest());
+    key = Buffer.concat([key, hash.digest()]);
   }
-  return Buffer.concat(parts).toString('hex');
+  return Buffer.concat([salt, key]).toString('hex');
 }

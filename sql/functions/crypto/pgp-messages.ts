@@ -4,14 +4,14 @@
  * code (MDC).
  */
 import { createRequire } from 'node:module';
-import { sha1 } from '@noble/hashes/legacy.js';
+import { digest } from './digests.ts';
 import type * as Fflate from 'fflate';
 import { lazy } from '../../../base/lazy.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ClockContext, RandomContext, WaitContext } from '../eval-context.ts';
 import type { BlockCipher } from './block-ciphers.ts';
-import { blockCipher, cryptoError, cfb } from './block-ciphers.ts';
+import { blockCipher, cryptoError } from './block-ciphers.ts';
 import { cipherWithCode, countOf, deriveKey, readS2k, encodeS2k } from './pgp-keys.ts';
 import type { PgpOptions } from './pgp-options.ts';
 import type { Packet } from './pgp-packets.ts';
@@ -62,7 +62,7 @@ export function encryptMessage(
   const dataKey = hasOwnKey ? ctx.randomBytes(ofData.keyBytes) : key;
   if (hasOwnKey) {
     const secret = Buffer.of(ofData.code, ...dataKey);
-    session.push(cfb(blockCipher(ofKey.name, key), 'encrypt', secret));
+    session.push(blockCipher(ofKey.name, key).cfb('encrypt', secret));
   }
   const contents = compressed(literalOf(plain, options, ctx), options);
   const data = sealed(blockCipher(ofData.name, dataKey), contents, options, ctx);
@@ -111,11 +111,11 @@ function sealed(
   const random = ctx.randomBytes(cipher.blockBytes);
   const prefix = Buffer.concat([random, random.subarray(-2)]);
   if (options['disable-mdc'] !== 0) {
-    const head = cfb(cipher, 'encrypt', prefix);
-    return packetOf(TAG.encrypted, head, cfb(cipher, 'encrypt', contents, head.subarray(2)));
+    const head = cipher.cfb('encrypt', prefix);
+    return packetOf(TAG.encrypted, head, cipher.cfb('encrypt', contents, head.subarray(2)));
   }
   const all = Buffer.concat([prefix, contents, DIGEST_HEAD]);
-  const body = cfb(cipher, 'encrypt', Buffer.concat([all, sha1(all)]));
+  const body = cipher.cfb('encrypt', Buffer.concat([all, digest('sha1', all)]));
   return packetOf(TAG.protected, Buffer.of(PROTECTED_VERSION), body);
 }
 
@@ -147,7 +147,7 @@ function sessionCipher(body: Buffer, password: Uint8Array, ctx: PgpContext): Blo
   const { key } = deriveKey({ password, keyBytes, ...readS2k(reader) }, ctx);
   const cipher = blockCipher(name, key);
   if (reader.left === 0) return cipher;
-  const secret = cfb(cipher, 'decrypt', reader.take(reader.left));
+  const secret = cipher.cfb('decrypt', reader.take(reader.left));
   try {
     const ofData = cipherWithCode(secret.readUInt8(0));
     if (ofData.keyBytes === secret.length - 1) return blockCipher(ofData.name, secret.subarray(1));
@@ -167,13 +167,13 @@ function opened(cipher: BlockCipher, { tag, body }: Packet): Buffer {
   const prefixBytes = cipher.blockBytes + 2;
   if (tag === TAG.encrypted) {
     const head = reader.take(prefixBytes);
-    const prefix = cfb(cipher, 'decrypt', head);
+    const prefix = cipher.cfb('decrypt', head);
     if (!prefix.subarray(-2).equals(prefix.subarray(-4, -2))) throw corrupt();
-    return cfb(cipher, 'decrypt', reader.take(reader.left), head.subarray(2));
+    return cipher.cfb('decrypt', reader.take(reader.left), head.subarray(2));
   }
   if (reader.number(1) !== PROTECTED_VERSION) throw corrupt();
-  const all = cfb(cipher, 'decrypt', reader.take(reader.left));
-  const end = Buffer.concat([DIGEST_HEAD, sha1(all.subarray(0, -DIGEST_BYTES))]);
+  const all = cipher.cfb('decrypt', reader.take(reader.left));
+  const end = Buffer.concat([DIGEST_HEAD, digest('sha1', all.subarray(0, -DIGEST_BYTES))]);
   if (!all.subarray(-end.length).equals(end)) throw corrupt();
   return all.subarray(prefixBytes, -end.length);
 }

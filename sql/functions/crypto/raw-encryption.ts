@@ -4,7 +4,7 @@
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CipherName } from './block-ciphers.ts';
-import { blockCipher, cbcOrEcb, cryptoError } from './block-ciphers.ts';
+import { blockCipher, cryptoError } from './block-ciphers.ts';
 
 const METHOD = /^(aes|rijndael|bf|blowfish)(?:-(cbc|ecb))?(?:\/pad:(pkcs|none))?$/;
 const OTHER_METHOD = /^(3?des3?|cast5|bf-cfb|blowfish-cfb)\b/;
@@ -31,7 +31,7 @@ export function rawCrypt(way: 'encrypt' | 'decrypt', call: RawCall): Uint8Array 
   const isPadded = padding !== 'none';
   const count = isPadded && way === 'encrypt' ? blockBytes - (data.length % blockBytes) : 0;
   const whole = Buffer.concat([data, Buffer.alloc(count, count)]);
-  const out = whole.length % blockBytes === 0 ? cbcOrEcb(cipher, way, whole, start) : undefined;
+  const out = whole.length % blockBytes === 0 ? cipher.cbcOrEcb(way, whole, start) : undefined;
   const result = isPadded && way === 'decrypt' ? out && unpadded(out, blockBytes) : out;
   if (result !== undefined) return result;
   const which = call.iv === NO_IV ? way : `${way}_iv`;

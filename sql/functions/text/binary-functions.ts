@@ -1,7 +1,7 @@
 /**
  * Functions on `bytea` (section 9.5 of the PostgreSQL manual). Bit 0 is the least significant bit of the first byte.
  */
-import { sha224, sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
+import { digest } from '../crypto/digests.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { BYTEA, INT4, INT8 } from '../../types/sql-type.ts';
 import { checkInt4 } from '../math/arithmetic.ts';
@@ -75,7 +75,7 @@ export const BINARY_FUNCTIONS: readonly FunctionEntry[] = [
   entry('overlay', [BYTEA, BYTEA, INT4, optional(INT4)], BYTEA, (value, part, start, length) =>
     overlay(asBuffer(value), asBuffer(part), start, length),
   ),
-  ...Object.entries({ sha224, sha256, sha384, sha512 }).map(([name, hash]) =>
-    entry(name, [BYTEA], BYTEA, (value) => Buffer.from(hash(value))),
+  ...(['sha224', 'sha256', 'sha384', 'sha512'] as const).map((name) =>
+    entry(name, [BYTEA], BYTEA, (value) => digest(name, value)),
   ),
 ];

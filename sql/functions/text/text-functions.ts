@@ -21,7 +21,7 @@ import { checkInt4 } from '../math/arithmetic.ts';
 import { hashText } from './text-hash.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import { md5Hex } from '../crypto/md5.ts';
+import { md5Hex } from '../crypto/digests.ts';
 import { matchesLike } from './like.ts';
 import { REGEX_FUNCTIONS } from './regex-functions.ts';
 import { doubled, escaped } from '../../types/text/escaping.ts';

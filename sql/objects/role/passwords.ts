@@ -7,8 +7,7 @@ import { saslprep } from '../../../base/saslprep.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { hmac } from '@noble/hashes/hmac.js';
-import { sha256 } from '@noble/hashes/sha2.js';
+import { hmac, sha256 } from '../../functions/crypto/digests.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 const ITERATIONS = 4096;
@@ -36,21 +35,18 @@ export function* verifierOf(
   salt: Uint8Array,
   pause: () => Promise<void>,
 ): Steps<string> {
-  const mac = hmac.create(sha256, Buffer.from(saslprep(password), 'utf8'));
-  // PBKDF2 with a single output block. The library's version cannot yield through `pause`.
-  let last = mac
-    .clone()
-    .update(Buffer.concat([salt, Buffer.from([0, 0, 0, 1])]))
-    .digest();
+  const key = Buffer.from(saslprep(password), 'utf8');
+  // PBKDF2 with a single output block. Node's version cannot yield through `pause`.
+  let last = hmac('sha256', key, Buffer.concat([salt, Buffer.from([0, 0, 0, 1])]));
   const salted = Buffer.from(last);
   for (let i = 1; i < ITERATIONS; i++) {
     if (i % ITERATIONS_AT_ONCE.value === 0) yield* wait(pause());
-    last = mac.clone().update(last).digest();
+    last = hmac('sha256', key, last);
     for (const [at, byte] of last.entries()) salted[at] = (salted[at] ?? 0) ^ byte;
   }
 
-  const stored = sha256(hmac(sha256, salted, Buffer.from('Client Key')));
-  const server = hmac(sha256, salted, Buffer.from('Server Key'));
+  const stored = sha256(hmac('sha256', salted, Buffer.from('Client Key')));
+  const server = hmac('sha256', salted, Buffer.from('Server Key'));
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
   return `SCRAM-SHA-256$${ITERATIONS}:${base64(salt)}$${base64(stored)}:${base64(server)}`;
 }

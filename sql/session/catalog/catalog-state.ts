@@ -4,7 +4,7 @@
  *
  * A state shares no descriptors with the catalog cache. It would keep their codecs and compiled code alive.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
+import { sha256 } from '../../functions/crypto/digests.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { LongWork } from '../../../base/long-work.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -139,7 +139,7 @@ function* readChanges(
     const value = found ?? (id === ROLES_ID ? encodeDescriptor(INITIAL_ROLES) : undefined);
     const known = from?.stored.get(id);
     if (value !== undefined) {
-      const digest = String.fromCharCode(...sha256(value));
+      const digest = sha256(value).toString('latin1');
       if (digest !== known?.digest) decoded.set(id, { digest, ...bulk.decode(value) });
     } else if (known !== undefined) decoded.set(id, undefined);
     return work.yieldNow();

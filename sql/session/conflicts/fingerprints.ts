@@ -1,5 +1,5 @@
 /** Identifies a statement by its words, whatever its constants are. */
-import { md5Hex } from '../../functions/crypto/md5.ts';
+import { md5Hex } from '../../functions/crypto/digests.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
 import { CachePool } from '../../../base/cache/cache-pool.ts';

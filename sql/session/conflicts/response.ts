@@ -5,7 +5,7 @@
  * kind, so two different responses never give the same list. A long list is folded into a SHA-256 digest. A short
  * response therefore costs only a copy, and is examined only if its block is replayed.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
+import { sha256 } from '../../functions/crypto/digests.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { Row, Datum } from '../../types/datum.ts';

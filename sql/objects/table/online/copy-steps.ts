@@ -3,7 +3,7 @@
  * step record (load-records.ts), and each step changes it. So a step commits at most once, and a commit whose outcome
  * was unknown cannot take effect after a later step, or after the load has been discarded.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
+import { sha256 } from '../../../functions/crypto/digests.ts';
 import { must } from '../../../../base/assert.ts';
 import type { SessionTxn } from '../../../../base/kv/kv-txn.ts';
 import { ignoreKvError } from '../../../../base/kv/kv-errors.ts';
@@ -193,7 +193,7 @@ export class CopySteps {
 }
 
 function digestOf(data: unknown): string {
-  return Buffer.from(sha256(Buffer.from(JSON.stringify(data)))).toString('base64');
+  return sha256(Buffer.from(JSON.stringify(data))).toString('base64');
 }
 
 function* committing<T>(txn: SessionTxn, work: (txn: SessionTxn) => Steps<T>): Steps<T> {

@@ -1,0 +1,1 @@
+module.exports = require('./host-require.cjs').requireInHost('chevrotain');
