@@ -51,8 +51,10 @@ export function throwUsageErrors(
       // Commander answers a missing subcommand with the whole help.
       'commander.help': `missing subcommand (${subcommands.join(', ')})`,
       'commander.unknownCommand': unknownCommand(word, subcommands),
-      // A command that passes unknown flags on as operands finds one too many.
-      ...(flag !== undefined && { 'commander.excessArguments': unknownOption(flag, flagNames) }),
+      // A command that passes unknown flags on as operands finds one too many. Commander's own message ends with the
+      // operands, which may include a password.
+      'commander.excessArguments':
+        flag === undefined ? (message.split(': ')[1] ?? '') : unknownOption(flag, flagNames),
       'commander.unknownOption': unknownOption(word, flagNames),
     };
     const problem = problems[code] ?? message.replace(/^error: /, '').replace(/\.$/, '');

@@ -178,6 +178,7 @@ it.each([
   ['check --hlep f', '(did you mean --help?)', 2],
   ['demo --nodes=', '--nodes takes a whole number from 1 to', 1],
   ['demo 3', 'too many arguments', 1],
+  ['demo secret', 'Expected 0 arguments but got 1; see', 1],
   ['check', `missing required argument 'file'; see "quorate check --help"`, 2],
 ])('quorate %s is a usage error', async (line, message, exitCode) => {
   const running = runCommandLine(...words(line));
