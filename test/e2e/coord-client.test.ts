@@ -212,9 +212,9 @@ describe('locks', () => {
     };
     const failure = { name: 'ReleaseError', code: '55000', cause: { code: '08003' } };
     await expect(failing('a', () => 7)).rejects.toMatchObject({ ...failure, result: 7 });
-    const warned = once(process, 'warning');
+    const warned = new Promise((resolve) => process.once('warning', resolve));
     await expect(failing('b', () => Promise.reject(new Error('own')))).rejects.toThrow(/^own$/);
-    expect(await warned).toMatchObject([failure]);
+    expect(await warned).toMatchObject(failure);
     const pool = poolOf();
     const handles = [await lease(pool), await campaign(pool, 'c', '')];
     await pool.end();

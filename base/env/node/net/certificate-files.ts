@@ -108,7 +108,7 @@ export async function readCertificates(
   return {
     ca,
     certificate,
-    key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: key.export({ type: 'pkcs8', format: 'pem' }),
     own,
     expiresMs: endOf(first.certificate),
     expiringFile: first.file,
