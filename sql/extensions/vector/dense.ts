@@ -11,9 +11,7 @@ import {
   elementOutOfRange,
   toSortable,
 } from './elements.ts';
-import { HALF_OVERFLOW, halfBits, halfValues } from './half-floats.ts';
 import { extensionType } from '../extension.ts';
-import { asBuffer } from '../../../base/bytes.ts';
 
 export interface DenseKind {
   readonly name: 'vector' | 'halfvec';
@@ -50,22 +48,29 @@ export const SINGLE: DenseKind = {
   encode: bytesOfArray,
 };
 
+/** The smallest magnitude that half precision rounds to infinity. */
+const HALF_OVERFLOW = 65_520;
+
+/** Unlike a `Float16Array`, a view can start at an odd offset. */
+function viewOf({ buffer, byteOffset, byteLength }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, byteLength);
+}
+
 export const HALF: DenseKind = {
   ...extensionType('halfvec', 21),
   name: 'halfvec',
   elementBytes: 2,
   overflow: HALF_OVERFLOW,
   decode(datum) {
-    const values = halfValues();
+    const view = viewOf(datum);
     const elements = newFloats(datum.length / 2);
-    for (let i = 0; i < elements.length; i++)
-      elements[i] = values[(datum[2 * i] ?? 0) | ((datum[2 * i + 1] ?? 0) << 8)] ?? 0;
+    for (let i = 0; i < elements.length; i++) elements[i] = view.getFloat16(2 * i, true);
     return elements;
   },
   encode(elements) {
     const datum = Buffer.allocUnsafe(2 * elements.length);
-    for (let i = 0; i < elements.length; i++)
-      datum.writeUInt16LE(halfBits(elements[i] ?? 0), 2 * i);
+    const view = viewOf(datum);
+    for (let i = 0; i < elements.length; i++) view.setFloat16(2 * i, elements[i] ?? 0, true);
     return datum;
   },
 };
@@ -98,8 +103,8 @@ function read({ name, overflow, encode }: DenseKind, text: string): Uint8Array {
 
 export function denseModule(kind: DenseKind): TypeModule<Uint8Array> {
   const { name, type, arrayOid, elementBytes, decode } = kind;
-  const elementAt = (bytes: Buffer, at: number): number =>
-    elementBytes === 4 ? bytes.readFloatLE(at) : (halfValues()[bytes.readUInt16LE(at)] ?? 0);
+  const elementAt = (view: DataView, at: number): number =>
+    elementBytes === 4 ? view.getFloat32(at, true) : view.getFloat16(at, true);
   const swapped = (bytes: Uint8Array): Buffer =>
     Buffer.from(bytes)[elementBytes === 4 ? 'swap32' : 'swap16']();
   return {
@@ -112,12 +117,12 @@ export function denseModule(kind: DenseKind): TypeModule<Uint8Array> {
     order: {
       sortKey: (datum) => bytesOfArray(toSortable(decode(datum))).swap32(),
       compare(left, right) {
-        const [a, b] = [asBuffer(left), asBuffer(right)];
-        for (let at = 0; at < a.length && at < b.length; at += elementBytes) {
+        const [a, b] = [viewOf(left), viewOf(right)];
+        for (let at = 0; at < left.length && at < right.length; at += elementBytes) {
           const difference = elementAt(a, at) - elementAt(b, at);
           if (difference !== 0) return Math.sign(difference);
         }
-        return Math.sign(a.length - b.length);
+        return Math.sign(left.length - right.length);
       },
     },
     read: (text) => read(kind, text),

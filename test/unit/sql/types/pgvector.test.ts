@@ -4,7 +4,6 @@ import { expect, it } from 'vitest';
 import { Centroids } from '../../../../sql/exec/nearest/centroids.ts';
 import { encodeResidual } from '../../../../sql/exec/nearest/residual-codes.ts';
 import { vectorSpaceOf } from '../../../../sql/exec/nearest/vector-space.ts';
-import { halfBits, halfValues } from '../../../../sql/extensions/vector/half-floats.ts';
 import { SPARSEVEC, encodeSparse } from '../../../../sql/extensions/vector/sparse.ts';
 import { readFileSync } from 'node:fs';
 import pg from 'pg';
@@ -20,7 +19,12 @@ it('has kernels that were assembled from their source', async () => {
 });
 
 it('rounds to the nearest half-precision number, with ties to even', () => {
-  const values = halfValues();
+  const values = HALF.decode(
+    new Uint8Array(Uint16Array.from({ length: 0x7c00 }, (_, bits) => bits).buffer),
+  );
+  expect([values[1], values[0x3c00], values[0x7bff]]).toEqual([2 ** -24, 1, 65_504]);
+  const halfBits = (value: number): number =>
+    Buffer.from(HALF.encode(Float32Array.of(value))).readUInt16LE();
   const wrong = [...values.subarray(0, 0x7bff).keys()].filter(
     (bits) =>
       halfBits(-values[bits]!) !== bits + 0x8000 ||
