@@ -6,7 +6,6 @@
  * Comparing results from different machines or Node.js versions produces a warning.
  */
 import process from 'node:process';
-import { groupBy } from '../base/collections/group-by.ts';
 import { mergeDistributions } from './driver/histogram.ts';
 import type { Measurement, RunResult } from './driver/result.ts';
 import { readResult } from './result-file.ts';
@@ -29,7 +28,10 @@ export function runCompareCommand(a: string, b: string): number {
 }
 
 export function compareResults(a: RunResult, b: RunResult): string {
-  const [left, right] = [groupBy(a.measurements, labelOf), groupBy(b.measurements, labelOf)];
+  const [left, right] = [
+    Map.groupBy(a.measurements, labelOf),
+    Map.groupBy(b.measurements, labelOf),
+  ];
   const lines = warningsOf(a, b).map((warning) => `warning: ${warning}`);
   const common = [...left.keys()].filter((label) => right.has(label));
   for (const label of common) {

@@ -1,5 +1,4 @@
 /** Sorts the measurements of a result into the report's sweeps, lines and points, and derives their figures. */
-import { groupBy } from '../../base/collections/group-by.ts';
 import { describeLatency } from '../driver/latency.ts';
 import type { Measurement, RunResult } from '../driver/result.ts';
 import { totalCounters } from '../driver/observe.ts';
@@ -46,7 +45,7 @@ export function environmentsOf({ measurements, settings }: RunResult): Environme
     const kind = isSimulated(each) ? 'Simulated machines' : 'Real processes';
     return `${kind}, with ${describeLatency(rtt === undefined ? undefined : latency)}`;
   };
-  return Array.from(groupBy(swept, titleOf), ([title, own]) => ({
+  return Array.from(Map.groupBy(swept, titleOf), ([title, own]) => ({
     title,
     summaries: summarize(own),
   }));

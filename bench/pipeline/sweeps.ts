@@ -3,7 +3,6 @@
  * and becomes one section of the report. A cell is an ordinary measurement that is identified by its parameters, so a
  * cell that several sweeps share is measured only once.
  */
-import { groupBy } from '../../base/collections/group-by.ts';
 import { chosen } from '../chosen.ts';
 import type { Settings } from '../driver/result.ts';
 
@@ -191,7 +190,7 @@ export function planCells(names: readonly string[] | undefined, isQuick: boolean
     return values.flatMap((value) => sweep.lines.map((line) => cellAt(sweep, line, value)));
   });
   const distinct = new Map(all.map((cell) => [JSON.stringify(cell), cell]));
-  const groups = groupBy([...distinct.values()], (cell) =>
+  const groups = Map.groupBy([...distinct.values()], (cell) =>
     [...flagsOf(cell), cell.ranges, cell.transaction].join(),
   );
   return Array.from(groups.values(), (cells) => {

@@ -1,6 +1,5 @@
 /** The rows of the results page that summarize `quorate bench plans`. */
 import { must } from '../../base/assert.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import type { Runner } from '../runner.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Group } from '../targets/benchmark-target.ts';
@@ -29,10 +28,12 @@ function measuredIn(runner: Runner): Compared[] {
 
 /** Judges each statement by its median over the passes so far, so that one pause does not decide. */
 function worstName(runner: Runner): string {
-  const medians = [...groupBy(measuredIn(runner), ({ name }) => name).values()].map((passes) => ({
-    ...must(passes[0]),
-    ratio: spreadOf(passes.map(({ ratio }) => ratio)).median,
-  }));
+  const medians = [...Map.groupBy(measuredIn(runner), ({ name }) => name).values()].map(
+    (passes) => ({
+      ...must(passes[0]),
+      ratio: spreadOf(passes.map(({ ratio }) => ratio)).median,
+    }),
+  );
   return worstOf(medians).name;
 }
 

@@ -4,7 +4,6 @@
  * reported as not measured, and the other cells continue.
  */
 import { must } from '../../base/assert.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import { QuorateError } from '../../base/errors.ts';
 import { whyNoMinio } from '../peers/minio.ts';
 import { whyNoPostgres } from '../peers/postgres.ts';
@@ -77,7 +76,7 @@ export function phasesOf(group: Group): Cell[][] {
     .flatMap(({ ours, theirs, isPeerFirst }) => (isPeerFirst ? [theirs, ours] : [ours, theirs]))
     .filter((cell, i, all) => all.findIndex(({ name }) => name === cell.name) === i)
     .sort((a, b) => (a.phase ?? 0) - (b.phase ?? 0));
-  return [...groupBy(cells, ({ phase = 0 }) => phase).values()];
+  return [...Map.groupBy(cells, ({ phase = 0 }) => phase).values()];
 }
 
 function whyMissing({ needs = [] }: BenchmarkTarget): string | undefined {

@@ -5,7 +5,6 @@
  */
 import type { NewFence, TableFence, FencedKey } from '../../base/kv/kv-txn.ts';
 import type { Key } from '../../base/span.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import { must } from '../../base/assert.ts';
 import { appended } from '../../base/short-list.ts';
 
@@ -140,7 +139,7 @@ export class TxnFences {
 export function byTable<Item extends FencedKey>(
   items: readonly Item[],
 ): Iterable<{ keys: Key[]; first: Item }> {
-  const groups = groupBy(items, ({ table }) => `${table.tableId} ${table.version}`);
+  const groups = Map.groupBy(items, ({ table }) => `${table.tableId} ${table.version}`);
   return Array.from(groups.values(), (group) => ({
     keys: group.map(({ key }) => key),
     first: must(group[0]),

@@ -15,7 +15,6 @@ import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { NodeView, ReportedSession } from './peer-sessions.ts';
 import { LONG_NAMES } from '../../base/kv/kv-advisory-lock.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import { type ReportedWait, WAITS, sessionBlockerId } from '../../base/waits.ts';
 
 const TABLE_MODES: Readonly<Record<LockStrength, string>> = {
@@ -60,7 +59,7 @@ export class LockView {
   /** The waits of each session by process id, with those at its gateway first. */
   readonly #waits = new Map<number, readonly ReportedWait[]>();
   /** The positions of each session in the lock queues, by process id. */
-  readonly #places: ReadonlyMap<number, readonly { queue: LockQueue; at: number }[]>;
+  readonly #places: ReadonlyMap<number | undefined, readonly { queue: LockQueue; at: number }[]>;
 
   constructor(nodes: readonly NodeView[]) {
     this.#sessions = nodes.flatMap((node) => node.sessions);
@@ -70,12 +69,12 @@ export class LockView {
         [...session.lockIds, sessionBlockerId(session.pid)].map((id) => [id, session] as const),
       ),
     );
-    this.#places = groupBy(
+    this.#places = Map.groupBy(
       this.#queues.flatMap((queue) => queue.waiting.map(({ id }, at) => ({ id, queue, at }))),
       ({ id }) => this.#byTxnId.get(id)?.pid,
     );
     const atLeaders = nodes.flatMap((node) => node.waits ?? []);
-    const byWaiter = groupBy(atLeaders, ({ waiter }) => waiter);
+    const byWaiter = Map.groupBy(atLeaders, ({ waiter }) => waiter);
     const unowned = atLeaders.filter(({ waiter }) => !this.#byTxnId.has(waiter));
     for (const { pid, state, lockIds, requestIds, waits = [] } of this.#sessions) {
       if (state !== 'active') continue;

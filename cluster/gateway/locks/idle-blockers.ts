@@ -5,7 +5,6 @@
  * of their gateways asks how long they have been waiting for their clients. A gateway that does not answer counts as
  * having busy sessions.
  */
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
@@ -40,7 +39,8 @@ export class IdleBlockers {
     const times = blockerIdleTimes(graph, await this.#statesOf(blockersFrom(graph, ids)));
     const remaining = waiters.filter((waiter) => this.#waiters.of(waiter.txnId).includes(waiter));
     let hasGivenUp = false;
-    for (const [idleness, own] of groupBy(remaining, ({ group }) => group?.idleness)) {
+    for (const [idleness, own] of Map.groupBy(remaining, ({ group }) => group?.idleness)) {
+      if (idleness === undefined) continue;
       idleness.blockerMs = Math.max(...own.map(({ txnId }) => times.get(txnId) ?? 0));
       for (const listener of idleness.listeners) if (listener.checkIdle()) hasGivenUp = true;
     }
@@ -49,7 +49,7 @@ export class IdleBlockers {
 
   async #statesOf(txnIds: Iterable<TxnId>): Promise<HolderState[]> {
     const replies = await Promise.all(
-      Array.from(groupBy(txnIds, txnNode), ([node, some]) =>
+      Array.from(Map.groupBy(txnIds, txnNode), ([node, some]) =>
         this.#transport.ask(node, MESSAGES.deadlockIdle, some),
       ),
     );

@@ -14,7 +14,6 @@ import type { LockGroup } from '../../../base/lock-group.ts';
 import type { RangeSender } from '../routing/range-sender.ts';
 import type { CensusBody } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -69,10 +68,12 @@ export class LockCensus {
 
   /** Implements `KvClient.txnIds`: returns the registered transaction ids, grouped by lock group or cancellation. */
   idsByOwner(): ReadonlyMap<unknown, readonly string[]> {
-    return groupBy(this.#txns.keys(), (txnId) => {
+    const ids = Map.groupBy(this.#txns.keys(), (txnId) => {
       const entered = this.#txns.get(txnId);
       return entered instanceof Cancellation ? entered : entered?.group;
     });
+    ids.delete(undefined);
+    return ids;
   }
 
   leave(txnId: TxnId): void {

@@ -21,7 +21,6 @@ import { HARMS } from '../../protocol/reservations.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 import type { LockGroup } from '../../../base/lock-group.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { SendResult } from '../routing/range-sender.ts';
 
 /** The delay before a wait is first checked with the leader. Most waits end sooner, and cause no message. */
@@ -84,7 +83,7 @@ export class LockWaiters {
   readonly #waiters = new ChurnMap<number, Waiter>();
   /** Indexes of `#waiters`, built on demand because most waits end before any round. */
   #byTxn: ReadonlyMap<TxnId, readonly Waiter[]> | undefined;
-  #byGroup: ReadonlyMap<LockGroup, readonly Waiter[]> | undefined;
+  #byGroup: ReadonlyMap<LockGroup | undefined, readonly Waiter[]> | undefined;
   /** The ids of the ranges whose leaders have not yet replied to a request for blockers. */
   readonly #pendingRanges = new Set<RangeId>();
   #lastNumber = 0;
@@ -151,11 +150,11 @@ export class LockWaiters {
    * several while it runs transactions in parallel, as in a backfill.
    */
   of(txnId: TxnId): readonly Waiter[] {
-    this.#byTxn ??= groupBy(this.#waiters.values(), (waiter) => waiter.txnId);
+    this.#byTxn ??= Map.groupBy(this.#waiters.values(), (waiter) => waiter.txnId);
     const own = this.#byTxn.get(txnId);
     if (own !== undefined) return own;
     const group = this.#census.groupOf(txnId);
-    this.#byGroup ??= groupBy(this.#waiters.values(), (waiter) => waiter.group);
+    this.#byGroup ??= Map.groupBy(this.#waiters.values(), (waiter) => waiter.group);
     return (group && this.#byGroup.get(group)) ?? [];
   }
 
@@ -186,7 +185,7 @@ export class LockWaiters {
    * or failed.
    */
   refresh(onAnswer: () => void): void {
-    const byRange = groupBy(this.#waiters.values(), ({ descriptor }) => descriptor.rangeId);
+    const byRange = Map.groupBy(this.#waiters.values(), ({ descriptor }) => descriptor.rangeId);
     for (const rangeId of this.#pendingRanges) byRange.delete(rangeId);
     for (const [rangeId, waiters] of byRange) {
       this.#pendingRanges.add(rangeId);
@@ -258,23 +257,22 @@ export class LockWaiters {
     const waiters = [...this.#waiters.values()].filter(
       ({ key }) => key === undefined || !spanContains(ADVISORY_LOCKS_SPAN, key),
     );
-    return [...groupBy(waiters, (each) => each.holders)]
-      .filter(([holders]) => holders.length > 0)
-      .map(([holders, queued]) => ({
-        holders,
-        waiters: queued.map(({ txnId, sinceMs }) => ({
-          id: txnId,
-          waitedMs: Math.round(now - sinceMs),
-        })),
+    return [...Map.groupBy(waiters, (each) => each.holders)].flatMap(([holders, queued]) => {
+      if (holders === undefined || holders.length === 0) return [];
+      const waits = queued.map(({ txnId, sinceMs }) => ({
+        id: txnId,
+        waitedMs: Math.round(now - sinceMs),
       }));
+      return [{ holders, waiters: waits }];
+    });
   }
 
   /** Builds a report from the latest answers of the leaders. */
   report(): WaitReport {
     const waits: LockWaits[] = [];
     const reservationWaits: LockWaits[] = [];
-    for (const [holders, queued] of groupBy(this.#waiters.values(), (each) => each.holders)) {
-      if (holders.length === 0) continue;
+    for (const [holders, queued] of Map.groupBy(this.#waiters.values(), (each) => each.holders)) {
+      if (holders === undefined || holders.length === 0) continue;
       const { isForReservation, harm } = must(queued[0]);
       const waiters = queued.map(({ txnId }) => txnId);
       if (isForReservation) reservationWaits.push({ waiters, holders, harm });

@@ -3,7 +3,6 @@ import { must } from '../../../base/assert.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
 import type { HolderState, WaitReport } from '../../protocol/bodies/locks.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 
 /** Each transaction waits for the next, and the last for the first. The first is the victim. */
 export type Cycle = readonly TxnId[];
@@ -122,9 +121,9 @@ export function blockersFrom(graph: Graph, waiters: readonly TxnId[]): Set<TxnId
  */
 export function blockerIdleTimes(graph: Graph, states: readonly HolderState[]): Map<TxnId, number> {
   const edges = [...graph].flatMap(([id, waits]) => waits.map(({ holders }) => ({ id, holders })));
-  const queues = groupBy(edges, ({ holders }) => holders);
+  const queues = Map.groupBy(edges, ({ holders }) => holders);
   const held = [...queues.keys()].flatMap((holders) => holders.map((id) => ({ id, holders })));
-  const locksByHolder = groupBy(held, ({ id }) => id);
+  const locksByHolder = Map.groupBy(held, ({ id }) => id);
   // A report can be over half a second old, so a wait in it may have ended.
   const waiting = new Set(states.filter((each) => each.isWaiting).map(({ txnId }) => txnId));
   const idle = states.filter((each) => each.clientMs > 0).sort((a, b) => b.clientMs - a.clientMs);

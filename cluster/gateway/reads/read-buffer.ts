@@ -6,7 +6,6 @@
  * the same rows again (TXN-2). Any failure just ends the fetching, and leaves the error to the ordinary read.
  */
 import { must } from '../../../base/assert.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import type { PrefetchPorts } from '../../../base/kv/kv-txn.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -86,7 +85,7 @@ export class ReadBuffer {
     const reads = [...this.#queue.values()].filter(({ request }) => !this.find(request));
     this.#queue = new Map();
     if (this.#isStopped) return;
-    const byNode = groupBy(reads, ({ range }) => router.nodeFor(range));
+    const byNode = Map.groupBy(reads, ({ range }) => router.nodeFor(range));
     const bytesMax = Math.min(
       MESSAGE_BYTES_MAX.value,
       Math.floor(ROUND_BYTES_MAX.value / byNode.size),

@@ -34,7 +34,6 @@ import type { AttributedRead } from '../../../base/kv/selected-reads.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/read-filter.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { SpillOptions } from '../writes/page-store.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -574,7 +573,8 @@ function isRange(read: Span): boolean {
  */
 function keptWithFilters(reads: readonly Read[]): Read[] {
   const kept: Read[] = [];
-  for (const [filter, group] of groupBy(new Set(reads), (read) => read.filter)) {
+  for (const [filter, group] of Map.groupBy(new Set(reads), (read) => read.filter)) {
+    if (filter === undefined) continue;
     const { statement } = must(group[0]);
     const fewer =
       filter.predicateRead !== undefined && group.length > FEW_SPANS.value

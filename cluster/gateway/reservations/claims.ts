@@ -6,7 +6,6 @@
  * sooner. Any other transaction stops reserving at that point.
  */
 import { must } from '../../../base/assert.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import { indexPrefixOf, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { ReservationMode, ReservedRead } from '../../../base/kv/reservations.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -88,8 +87,10 @@ export class Claims {
   ): RowClaim[] {
     const only = reads.length === 1 ? indexOf(reads[0] as ReservedRead) : undefined;
     if (only !== undefined) return this.#addInIndex(only, reads, ruleOf, areLocked);
-    return [...groupBy(reads, indexOf)]
-      .flatMap(([prefix, here]) => this.#addInIndex(prefix, here, ruleOf, areLocked))
+    return [...Map.groupBy(reads, indexOf)]
+      .flatMap(([prefix, here]) =>
+        prefix === undefined ? [] : this.#addInIndex(prefix, here, ruleOf, areLocked),
+      )
       .sort((a, b) => (a.span.start < b.span.start ? -1 : 1));
   }
 
@@ -165,7 +166,8 @@ export function compacted(reads: readonly ReservedRead[]): ReservedRead[] {
     bytesLeft -= bytes;
     return true;
   };
-  return [...groupBy(reads, indexOf).values()].flatMap((all) => {
+  return [...Map.groupBy(reads, indexOf)].flatMap(([prefix, all]) => {
+    if (prefix === undefined) return [];
     const here = distinct(all);
     if (here.length <= EXACT_KEYS_MAX.value && tryKeep(here)) return here;
     const scans = here.filter((read) => read.rows !== undefined && !isPoint(read));

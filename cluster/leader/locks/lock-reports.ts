@@ -5,7 +5,6 @@ import type { Key } from '../../../base/span.ts';
 import { isConstraintLockKey, isFenceKey } from '../../../base/kv/keyspace.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { LockState } from './lock-state.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -20,11 +19,10 @@ export function txnsUpTo(state: LockState, epoch: number): Set<TxnId> {
 
 /** Returns the locks that these transactions wait for, each with its waiters and holders. */
 export function waitsOf(state: LockState, txnIds: readonly TxnId[]): LockWaits[] {
-  const byLock = groupBy(txnIds, (txnId) => state.waitingAt.get(txnId));
-  return Array.from(byLock, ([lock, waiters]) => ({
-    waiters,
-    holders: [...lock.holders.keys()],
-  }));
+  const byLock = Map.groupBy(txnIds, (txnId) => state.waitingAt.get(txnId));
+  return [...byLock].flatMap(([lock, waiters]) =>
+    lock === undefined ? [] : [{ waiters, holders: [...lock.holders.keys()] }],
+  );
 }
 
 /** Returns the locks that have waiters, for introspection. `start` is the range's start key. */

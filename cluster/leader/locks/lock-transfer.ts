@@ -3,7 +3,6 @@
  * split carry the locks in their log entry. Both ranges of a merge are led by the same node, so the locks are passed in
  * memory, and the right range keeps its own until it is removed.
  */
-import { groupBy } from '../../../base/collections/group-by.ts';
 import { type TxnId, txnNode } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { KEY_MIN, type Key, type Span } from '../../../base/span.ts';
@@ -145,7 +144,7 @@ export function takeCensus(
   others: readonly TxnId[] = [],
 ): void {
   const all = new Set([...txnsUpTo(leader.locks.state, upToEpoch), ...others]);
-  for (const [gateway, txnIds] of groupBy(all, txnNode)) {
+  for (const [gateway, txnIds] of Map.groupBy(all, txnNode)) {
     replica.host.takeCensus(gateway, replica.rangeId, txnIds);
   }
 }

@@ -1,5 +1,4 @@
 /** Diagnoses long lock waits and old transactions. A waiter and its blocker may be in the reports of different nodes. */
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { SessionStatus } from '../../../base/open-transactions.ts';
 import type { Finding } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
@@ -61,7 +60,7 @@ function longWaitsByBlocker(nodes: readonly NodeStatus[]): ReadonlyMap<Party, re
       holders: holders.map(partyOf),
       waits: waiters.map(({ id, waitedMs }): Wait => ({ waiter: partyOf(id), waitedMs })),
     }));
-  const edges = groupBy(
+  const edges = Map.groupBy(
     groups.flatMap(({ holders, waits }) => waits.map(({ waiter }) => ({ waiter, holders }))),
     ({ waiter }) => waiter,
   );
