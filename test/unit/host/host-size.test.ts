@@ -6,7 +6,7 @@ import process from 'node:process';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { nodeDirOf } from '../../../src/app/host/directory/host-nodes.ts';
 import { saveConfig } from '../../../src/app/host/directory/node-file.ts';
-import { cpuQuota, nodeCountFor } from '../../../src/app/host/supervisor/host-size.ts';
+import { nodeCountFor } from '../../../src/app/host/supervisor/host-size.ts';
 import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
 import { hostOptionsOf } from '../../../src/bin/commands/start-host.ts';
 import { runCommandLine, startFlags } from '../../support/command-line.ts';
@@ -27,7 +27,7 @@ function directoryWith(files: Readonly<Record<string, string>> = {}): string {
 it.each([
   [16, 64, true, 8],
   [16, 10, true, 4],
-  [0.5, 0.5, true, 1],
+  [1, 0.5, true, 1],
   [5, 64, true, 1],
   [5, 64, false, 2],
   [256, 1024, false, 32],
@@ -35,40 +35,11 @@ it.each([
   expect(nodeCountFor({ cores, memoryBytes: gib * GIB }, 2 * GIB, isWhole)).toBe(count);
 });
 
-it.each([
-  [Infinity, {}],
-  [Infinity, { 'proc/self/cgroup': '0::/\n', 'sys/fs/cgroup/cpu.max': 'max 100000\n' }],
-  [2.5, { 'proc/self/cgroup': '0::/\n', 'sys/fs/cgroup/cpu.max': '250000 100000\n' }],
-  [
-    4,
-    {
-      'proc/self/cgroup': '0::/system.slice/quorate.service\n',
-      'sys/fs/cgroup/system.slice/cpu.max': '400000 100000\n',
-      'sys/fs/cgroup/system.slice/quorate.service/cpu.max': '800000 100000\n',
-    },
-  ],
-  [
-    6,
-    {
-      'proc/self/cgroup': '4:cpuset:/\n3:cpu,cpuacct:/docker/abc\n',
-      'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '600000\n',
-      'sys/fs/cgroup/cpu/cpu.cfs_period_us': '100000\n',
-    },
-  ],
-])('the CPU quota is %s for %j', (cores, files) => {
-  expect(cpuQuota(directoryWith(files))).toBe(cores);
-});
-
 describe('the plan of a host', () => {
   function planOf(dir: string, ...flags: string[]) {
     vi.spyOn(os, 'availableParallelism').mockReturnValue(64);
     vi.spyOn(os, 'totalmem').mockReturnValue(1024 * GIB);
     vi.spyOn(process, 'constrainedMemory').mockReturnValue(20 * GIB);
-    // The machine that runs the test may have a CPU quota.
-    const { readFileSync } = fs;
-    vi.spyOn(fs, 'readFileSync').mockImplementation((file, options) =>
-      file === '/proc/self/cgroup' ? '' : readFileSync(file, options),
-    );
     const options = hostOptionsOf(startFlags(['--data', dir, '--nodes-per-host', ...flags]));
     vi.restoreAllMocks();
     const { nodes, plannedNodes, sharedPort } = options;
