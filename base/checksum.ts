@@ -13,11 +13,11 @@ type Tables4 = [Int32Array, Int32Array, Int32Array, Int32Array];
  * Builds the lookup tables for slicing-by-N. Table `t` gives the contribution of a byte that is followed by `t` more
  * bytes.
  */
-export function makeTables(polynomial: number, count: number): Int32Array[] {
+function makeTables(count: number): Int32Array[] {
   const first = new Int32Array(256);
   for (let i = 0; i < 256; i++) {
     let crc = i;
-    for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
+    for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
     first[i] = crc;
   }
   const tables = [first];
@@ -28,7 +28,7 @@ export function makeTables(polynomial: number, count: number): Int32Array[] {
   return tables;
 }
 
-const [T0, T1, T2, T3] = makeTables(POLYNOMIAL, 4) as Tables4;
+const [T0, T1, T2, T3] = makeTables(4) as Tables4;
 
 /**
  * Returns the CRC-32 of `bytes[start, end)`. `seed` continues an earlier checksum, or binds this one to other data such

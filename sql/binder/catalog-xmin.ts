@@ -4,7 +4,7 @@
  * include those that PostgreSQL would change. The row counts too, because statistics, large objects and the state of
  * subscriptions change without a new schema version.
  */
-import { crc32c } from '../../base/crc32c/crc32c.ts';
+import { crc32c } from '../../base/crc32c.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import { mentionsVersion } from '../algebra/row-version.ts';
 import type { Scalar } from '../algebra/scalar.ts';

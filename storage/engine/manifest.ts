@@ -9,7 +9,7 @@
  * takes the bytes in parts, and keeps only the live files.
  */
 import { ByteReader } from '../../base/bytes.ts';
-import { crc32c, unmaskCrc } from '../../base/crc32c/crc32c.ts';
+import { crc32c, unmaskCrc } from '../../base/crc32c.ts';
 
 const BLOCK_BYTES = 32 << 10;
 const HEADER_BYTES = 7;

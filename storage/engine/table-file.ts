@@ -9,7 +9,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ByteDecodeError, ByteReader } from '../../base/bytes.ts';
-import { crc32c, unmaskCrc } from '../../base/crc32c/crc32c.ts';
+import { crc32c, unmaskCrc } from '../../base/crc32c.ts';
 import { decompressSnappy } from './snappy.ts';
 
 const TRAILER_BYTES = 5;

@@ -4,7 +4,6 @@ import loadWabt from 'wabt';
 import type { DataFile } from './data-file.ts';
 
 export const VECTOR_SOURCE = 'sql/extensions/vector/kernels.wat';
-export const CRC_SOURCE = 'base/crc32c/crc32c-fold.wat';
 
 export async function assemble(source: string): Promise<{ base64: string }> {
   const parsed = (await loadWabt()).parseWat(source, readFileSync(source, 'utf8'));
@@ -19,12 +18,5 @@ export const KERNEL_FILES: readonly DataFile[] = [
     source: VECTOR_SOURCE,
     license: 'The license of Quorate.',
     generate: () => assemble(VECTOR_SOURCE),
-  },
-  {
-    name: 'crc32c-fold.json',
-    about: 'The WebAssembly module that speeds up CRC-32C.',
-    source: CRC_SOURCE,
-    license: 'The license of Quorate.',
-    generate: () => assemble(CRC_SOURCE),
   },
 ];

@@ -7,7 +7,7 @@ import { BYTEA, INT4, INT8 } from '../../types/sql-type.ts';
 import { checkInt4 } from '../math/arithmetic.ts';
 import { entry } from '../function-entry.ts';
 import { crc32 } from '../../../base/checksum.ts';
-import { crc32c } from '../../../base/crc32c/crc32c.ts';
+import { crc32c } from '../../../base/crc32c.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { optional } from '../signature.ts';
 import { asBuffer } from '../../../base/bytes.ts';

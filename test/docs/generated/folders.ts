@@ -20,7 +20,6 @@ export const FOLDERS: Readonly<Record<string, string>> = {
   'base/cache': 'bounded caches, and the memory pools that they share',
   'base/collections': 'sorted maps, heaps and queues',
   'base/contention': 'the concurrency modes, and the tracking of contended tables',
-  'base/crc32c': 'the CRC-32C checksum',
   'base/data': 'the tables that normalize passwords',
   'base/env': 'the ports to time, randomness, network and disk, and their versions for Node.js',
   'base/kv': 'the key-value interface, which is all that SQL knows of the cluster',
