@@ -1,5 +1,6 @@
 /** Assigns the test files to the tiers (docs/internals/testing.md). Every file is in exactly one. */
-import { globSync } from 'tinyglobby';
+import { globSync } from 'node:fs';
+import path from 'node:path';
 import { ROOT } from '../support/project-root.ts';
 
 /** Files in the folders of the quick tier that are too slow for it. `quick-budget.ts` names new ones. */
@@ -36,7 +37,9 @@ export function filesMatching(
   include: readonly string[],
   exclude: readonly string[] = [],
 ): string[] {
-  return globSync(include, { cwd: ROOT, ignore: [...exclude, '**/node_modules'] }).sort();
+  return globSync(include, { cwd: ROOT, exclude: [...exclude, '**/node_modules'] })
+    .map((file) => file.replaceAll(path.sep, '/'))
+    .sort();
 }
 
 export const TIERS = {

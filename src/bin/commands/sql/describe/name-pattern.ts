@@ -24,6 +24,7 @@ export function parsePattern(text: string, hasSchema: boolean): NamePattern {
     if (token === '"') throw invalid('add the closing double quote');
     if (/^\s/.test(token)) throw invalid('put a name with spaces in double quotes');
     if (quoted !== undefined) {
+      // `RegExp.escape` writes `ab` as `\x61b`, which PostgreSQL reads as one character.
       part += quoted.replaceAll('""', '"').replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
     } else if (token !== '.') {
       part += WILDCARDS[token] ?? (/[A-Z]/.test(token) ? token.toLowerCase() : token);
