@@ -40,10 +40,22 @@ function readJson(file: string, format: string, list: string): unknown {
   } catch {
     throw new QuorateError('config', `${file} is not JSON`);
   }
+  const found = value?.['format'];
+  if (typeof found === 'string' && found !== format && kindOf(found) === kindOf(format)) {
+    throw new QuorateError(
+      'config',
+      `${file} has the format ${found}, but this version reads only ${format}: run the benchmark again`,
+    );
+  }
   if (value?.['format'] !== format || !Array.isArray(value[list])) {
     throw new QuorateError('config', `${file} is not a result of quorate bench (${format})`);
   }
   return value;
+}
+
+/** Returns the name of a format without its version. */
+function kindOf(format: string): string {
+  return format.replace(/\/\d+$/, '');
 }
 
 export function readText(file: string): string {

@@ -7,7 +7,7 @@
  */
 
 /** The format version. It changes when a reader for the old format would misread a new document. */
-export const RESULT_FORMAT = 'quorate-bench/1';
+export const RESULT_FORMAT = 'quorate-bench/2';
 
 export interface RunResult {
   readonly format: typeof RESULT_FORMAT;
@@ -30,7 +30,7 @@ export interface Machine {
   readonly memoryBytes: number;
   /** Name and release of the operating system. */
   readonly os: string;
-  /** Node.js version of the load driver, such as `v20.19.0`. */
+  /** Node.js version of the load driver, such as `v26.15.1`. */
   readonly node: string;
 }
 
@@ -100,7 +100,7 @@ export interface Distribution {
   readonly p99: number;
   readonly p999: number;
   readonly max: number;
-  /** The full distribution as a compressed HdrHistogram (V2) in base64. */
+  /** The full distribution from `Histogram.export` of `node:perf_hooks`, deflated and in base64. */
   readonly histogram: string;
 }
 

@@ -35,12 +35,11 @@ export function isSimulated({ target }: Measurement): boolean {
   return target === SIMULATED;
 }
 
-export function environmentsOf({ measurements, settings }: RunResult): Environment[] {
+export function environmentsOf({ measurements }: RunResult): Environment[] {
   // Beside simulated points, the real ones are only checks.
   const swept = measurements.some(isSimulated) ? measurements.filter(isSimulated) : measurements;
   const titleOf = (each: Measurement): string => {
-    // Results of earlier releases have one latency, in their settings.
-    const { rtt, 'sync-delay': sync } = { ...settings, ...each.parameters };
+    const { rtt, 'sync-delay': sync } = each.parameters;
     const latency = { rttMs: Number(rtt), syncDelayMs: Number(sync) };
     const kind = isSimulated(each) ? 'Simulated machines' : 'Real processes';
     return `${kind}, with ${describeLatency(rtt === undefined ? undefined : latency)}`;

@@ -65,7 +65,11 @@ describe('quorate bench', () => {
     expect(await refusalOf('compare', file, file)).toContain('is not JSON');
     fs.writeFileSync(file, 'null');
     expect(await refusalOf('compare', file, file)).toContain('is not a result');
-    fs.writeFileSync(file, '{"format":"quorate-bench/0","measurements":[]}');
+    fs.writeFileSync(file, '{"format":"quorate-bench/1","measurements":[]}');
+    expect(await refusalOf('compare', file, file)).toContain(
+      'has the format quorate-bench/1, but this version reads only quorate-bench/2: run the benchmark again',
+    );
+    fs.writeFileSync(file, '{"format":"quorate-bars/1","bars":[]}');
     expect(await refusalOf('compare', file, file)).toContain('is not a result');
   });
 

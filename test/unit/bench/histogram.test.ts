@@ -42,10 +42,7 @@ describe('LatencyHistogram', () => {
 
   it('round-trips through its encoding', () => {
     const written = of(upTo(1000, 13)).toDistribution();
-    const read = mergeDistributions([written]);
-    // Serialization rounds the maximum, which was the only exact value.
-    expect({ ...read, max: 0 }).toEqual({ ...written, max: 0 });
-    expect(Math.abs(read.max - written.max) / written.max).toBeLessThan(0.001);
+    expect(mergeDistributions([written])).toEqual(written);
   });
 
   it('merges distributions', () => {

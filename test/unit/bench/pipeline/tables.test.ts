@@ -81,8 +81,12 @@ describe('the published chart', () => {
     Object.values(SETTINGS).flatMap((each, i) =>
       line({ ...each.cell, ...cell }, [10, 40 / (i + 1)]),
     );
-  const settings = { nodes: 3, rtt: 60, 'sync-delay': 1 };
-  const result = runOf([...layout({}), ...layout(ACROSS)], { settings });
+  const delayed = (each: Measurement): Measurement => ({
+    ...each,
+    parameters: { ...each.parameters, rtt: 60, 'sync-delay': 1 },
+  });
+  const settings = { nodes: 3 };
+  const result = runOf([...layout({}), ...layout(ACROSS)].map(delayed), { settings });
 
   it('is a well-formed image with a caption, and regenerating it changes nothing', () => {
     updateReadme(readme, result);
@@ -100,13 +104,13 @@ describe('the published chart', () => {
 
   it('is not generated from a partial result, or after a failed check', () => {
     expect(() => updateReadme(readme, runOf(layout({})))).toThrow('needs the whole sweeps');
-    const failed = [...result.measurements, measurementOf({ violations: ['lost'] })];
+    const failed = [...result.measurements, delayed(measurementOf({ violations: ['lost'] }))];
     expect(() => updateReadme(readme, runOf(failed))).toThrow('a data check failed');
   });
 
   it('has a report that states the real delays', () => {
     const counters = { delayedFrames: 10, delayedFrameMs: 305, delayedSyncs: 4, delayedSyncMs: 5 };
-    const measured = [measurementOf({ counters })];
+    const measured = [delayed(measurementOf({ counters }))];
     expect(renderReport(runOf(measured, { settings }))).toContain(
       '61 ms per round trip and 1.25 ms per sync',
     );
