@@ -45,8 +45,6 @@ export interface ClusterOptions {
   readonly flags?: readonly string[] | undefined;
   /** The delays that the nodes add to their messages and syncs. */
   readonly latency?: Latency | undefined;
-  /** The Node.js executable that runs the cluster. The default is this process's. */
-  readonly node?: string;
   /** The built `quorate` program. The default is this package's. */
   readonly program?: string;
 }
@@ -98,7 +96,7 @@ export interface LocalCluster {
 
 /** Starts a cluster in a new temporary directory. If it fails to start, rejects with the cluster's output. */
 export async function startCluster(ports: Ports, options: ClusterOptions): Promise<LocalCluster> {
-  const { node = process.execPath, program = programPath() } = options;
+  const { program = programPath() } = options;
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-'));
   const args = [
     ...(options.isDemo === false ? ['start', '--nodes-per-host'] : ['demo', '--nodes']),
@@ -115,7 +113,7 @@ export async function startCluster(ports: Ports, options: ClusterOptions): Promi
     fs.rmSync(dir, { recursive: true, force: true });
   };
   const start = async (): Promise<void> => {
-    child = spawnSupervisor(node, [program, ...args]);
+    child = spawnSupervisor([program, ...args]);
     child.once('exit', stopOnSignal(stop));
     await untilServes(child).catch(async (error: unknown) => {
       await stop();
@@ -129,15 +127,18 @@ export async function startCluster(ports: Ports, options: ClusterOptions): Promi
     },
     dir,
     restart: (data) => (data === 'empty' ? stop() : stopSupervisor(child)).then(start),
-    addNode: () => runProgram(node, [program, 'node', 'add', '--data', dir]),
+    addNode: () => runProgram(process.execPath, [program, 'node', 'add', '--data', dir]),
     stop,
   };
 }
 
 /** The supervisor is asked to stop when this process exits. It must outlive this process to stop its nodes. */
-function spawnSupervisor(node: string, args: readonly string[]): ChildProcess {
+function spawnSupervisor(args: readonly string[]): ChildProcess {
   const detached = platform().killsChildrenAtExit;
-  const child = spawn(node, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached });
+  const child = spawn(process.execPath, args, {
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    detached,
+  });
   const onExit = (): void => signalChild(child, 'SIGTERM');
   process.prependOnceListener('exit', onExit);
   return child.once('exit', () => process.off('exit', onExit));

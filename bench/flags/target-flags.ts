@@ -108,11 +108,6 @@ export type CoordBenchFlags = FlagValues<typeof COORD_FLAGS>;
 
 export const RESULTS_FLAGS = {
   only: PEERS_FLAGS.only,
-  node: {
-    value: 'path',
-    description: 'Another Node.js executable to compare with this one.',
-    isRepeatable: true,
-  },
   repeat: PEERS_FLAGS.repeat,
   seconds: integer('Length of each measurement.', 2, 1, 3600),
   cold: integer('Seconds to measure directly after the nodes start.', 10, 1, 3600),

@@ -8,7 +8,6 @@ import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { packageRoot } from '../../src/app/host/package.ts';
 import type { ResultsFlags } from '../flags/target-flags.ts';
-import { versionOf } from '../peers/programs.ts';
 import {
   makeDirectory,
   readTargetsResult,
@@ -31,21 +30,11 @@ export async function runResultsCommand(
   if (!GENERATED.test(readText(readme)))
     throw new QuorateError('config', `${readme} lacks the comments around the generated table`);
   if (!flags.render) {
-    const nodes = new Map<string, string>();
-    let command = ['bench', 'results', ...args];
-    for (const node of flags.node ?? []) {
-      const version = versionOf(node);
-      if (version === undefined) throw new QuorateError('config', `cannot run --node ${node}`);
-      nodes.set(version, node);
-      // A local path means nothing to the page's readers.
-      const shown = `node-v${version}/bin/node`;
-      command = command.map((arg) => (node.includes('/') ? arg.replace(node, shown) : arg));
-    }
     makeDirectory(path.dirname(raw));
     const saved = flags.update ? readTargetsResult(raw) : undefined;
     // An interrupted update must leave the saved results intact.
     const out = saved === undefined ? raw : `${raw}.update`;
-    await runAndReport(resultGroups(flags, nodes), { ...flags, out }, command);
+    await runAndReport(resultGroups(flags), { ...flags, out }, ['bench', 'results', ...args]);
     if (saved !== undefined) {
       writeResult(raw, { ...saved, updates: [...(saved.updates ?? []), readTargetsResult(out)] });
       fs.rmSync(out);

@@ -6,7 +6,7 @@ import { GROUPS } from '../compare-peers-command.ts';
 import { keyTargets } from '../coord/coord-command.ts';
 import type { ResultsFlags } from '../flags/target-flags.ts';
 import { PLAN_GROUP } from '../plans/plan-targets.ts';
-import type { BenchmarkTarget, Cell, Group } from '../targets/benchmark-target.ts';
+import type { Cell, Group } from '../targets/benchmark-target.ts';
 
 /** `warmUps` multiplies `--warmup`, because more code takes longer to compile. Queries have their own warm-up. */
 type Row = readonly [target: string, title: string, warmUps?: number];
@@ -42,38 +42,27 @@ export const ROWS: readonly Row[] = [
   ['plans-worst', '100 application statements on one node: the worst'],
 ];
 
-/** The rows that also run on other versions of Node.js. They come first, so that all versions have the same data. */
-const ON_ALL_VERSIONS = ['webapp-feed-c15', 'webapp-comment-c15'];
 /** PostgreSQL and etcd compile nothing at run time, and only need to fill their caches. */
 const PEER_WARM_UP_SECONDS = 2;
 /** Later windows only need to open their connections. */
 const LATER_WARM_UP_SECONDS = 0.5;
 
-/** `nodes` has the path of each other Node.js executable, by its version. */
-export function resultGroups(flags: ResultsFlags, nodes: ReadonlyMap<string, string>): Group[] {
+export function resultGroups(flags: ResultsFlags): Group[] {
   return [...GROUPS, PLAN_GROUP, keyTargets(flags)].map((group) => {
     let phases = 0;
     return ROWS.flatMap(([name, title, warmUps]) => {
       const target = group.find((each) => each.name === name);
       if (target === undefined) return [];
-      const rowOf = (suffix: string, shown: string, own: Cell): BenchmarkTarget => {
-        const phase = phases++;
-        const measured = (cell: Cell, isPeer: boolean): Cell => {
-          const renamed = { ...cell, name: cell.name + suffix, phase };
-          if (warmUps === undefined) return renamed;
-          return isPeer ? asPeer(renamed) : fromStart(renamed, flags.cold, warmUps * flags.warmup);
-        };
-        const ours = measured(own, false);
-        const theirs = measured(target.theirs, target.theirs.variant === undefined);
-        // The peer comes first, so that it loads its data before any window of Quorate.
-        return { ...target, name: name + suffix, title: shown, ours, theirs, isPeerFirst: true };
+      const phase = phases++;
+      const measured = (cell: Cell, isPeer: boolean): Cell => {
+        const inPhase = { ...cell, phase };
+        if (warmUps === undefined) return inPhase;
+        return isPeer ? asPeer(inPhase) : fromStart(inPhase, flags.cold, warmUps * flags.warmup);
       };
-      const first = rowOf('', title, target.ours);
-      const others = (ON_ALL_VERSIONS.includes(name) ? [...nodes] : []).map(([version, node]) => {
-        const cell = { ...target.ours, variant: { node } };
-        return rowOf(`-node-${version}`, `${title}, on Node.js ${version}`, cell);
-      });
-      return [first, ...others];
+      const ours = measured(target.ours, false);
+      const theirs = measured(target.theirs, target.theirs.variant === undefined);
+      // The peer comes first, so that it loads its data before any window of Quorate.
+      return [{ ...target, title, ours, theirs, isPeerFirst: true }];
     });
   });
 }

@@ -56,7 +56,7 @@ const GOALS: readonly CommandDefinition[] = [
     details:
       'Writes `bench/results.json`, `bench/results.md` and the table in `README.md`. The exit code is 1 if a row ' +
       'was not measured or a data check fails.',
-    examples: ['bench -- results --node /opt/node24/bin/node'],
+    examples: ['bench -- results --update --only tpcb'],
     flags: RESULTS_FLAGS,
     run: async ({ flags, args }) =>
       (await import('../../../bench/results/results-command.ts')).runResultsCommand(flags, args),

@@ -40,7 +40,7 @@ const WRITES: BenchmarkTargetResult = {
 const RUN: TargetsResult = {
   format: 'quorate-bars/1',
   date: '2026-01-02T03:04:05Z',
-  machine: { cpus: 2, cpuModel: 'Xeon', memoryBytes: 2 ** 33, os: 'Linux', node: 'v20.19.0' },
+  machine: { cpus: 2, cpuModel: 'Xeon', memoryBytes: 2 ** 33, os: 'Linux', node: 'v26.15.1' },
   build: { version: '0.1.0', commit: '0123456789abcdef' },
   versions: { PostgreSQL: '15.1' },
   command: ['bench', 'results'],
@@ -51,7 +51,6 @@ const RUN: TargetsResult = {
   minutes: 19,
   bars: [
     WRITES,
-    { ...WRITES, name: 'tpcc-node-24.1.0', title: 'Writes, on Node.js 24.1.0' },
     {
       ...WRITES,
       name: 'scan',
@@ -82,15 +81,13 @@ it('shows cold and warm rates, failures and ratios, and changes only its part of
   expect(code).toBe(0);
   expect(page).toContain('\n> This page is generated from');
   expect(page).toContain('commit 01234567 (clean tree)');
-  expect(page).toContain('Node.js 20.19.0, PostgreSQL 15.1');
+  expect(page).toContain('Node.js 26.15.1, PostgreSQL 15.1');
   expect(page).toContain('| 99, 1.00 % failed | 200 ± 10 % | 400 ± 0 %, 25.00 % failed | 0.50 |');
   expect(page).toContain('| - | 8.0 ms | 0.16 ms | 0.02 |');
-  expect(page).toContain('on Node.js 24.1.0');
   expect(readme).toContain(
     '| Writes | PostgreSQL, serializable | 99 | 200 ± 10 % | 400 ± 0 % | 0 / 25.00 % |',
   );
   expect(readme).not.toContain('| Scan |');
-  expect(readme).not.toContain('24.1.0');
   expect(page + readme).not.toContain('Parts of this run failed');
   const outside = (root: string): string =>
     read(root, 'README.md').replace(/<!-- The command[^]*<!-- End/, '');
@@ -113,7 +110,7 @@ it('marks the rows of an update, and names its commit', async () => {
 });
 
 it('selects only rows that exist and are rates for the README', () => {
-  const rates = resultGroups({ cold: 10, warmup: 5 } as ResultsFlags, new Map())
+  const rates = resultGroups({ cold: 10, warmup: 5 } as ResultsFlags)
     .flat()
     .filter(({ unit }) => unit === 'per second')
     .map(({ name }) => name);
@@ -151,13 +148,11 @@ it('loads, restarts the nodes, and measures them cold before it warms them up', 
   expect(first).toMatchObject({ value: 3, cold: { value: 10 }, violations: ['lost'] });
 });
 
-it('finds the cells of every row, and runs two rows on each other version of Node.js', () => {
+it('finds the cells of every row', () => {
   const flags = { cold: 10, warmup: 5 } as ResultsFlags;
-  const groups = resultGroups(flags, new Map([['24.1.0', '/node']]));
-  expect(groups.flat()).toHaveLength(ROWS.length + 2);
+  const groups = resultGroups(flags);
+  expect(groups.flat()).toHaveLength(ROWS.length);
   // Each row has a phase of its own, in which the peer comes first.
   const phases = groups.flatMap(phasesOf);
   expect(phases).toEqual(groups.flat().map(({ ours, theirs }) => [theirs, ours]));
-  const cells = phases.flat();
-  expect(cells.filter(({ variant }) => variant?.node === '/node')).toHaveLength(2);
 });

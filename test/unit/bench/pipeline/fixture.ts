@@ -48,7 +48,7 @@ export function runOf(
   return {
     format: RESULT_FORMAT,
     date: '2026-01-02T03:04:05.678Z',
-    machine: { cpus: 2, cpuModel: 'A CPU', memoryBytes: 2 ** 33, os: 'Linux', node: 'v20.0.0' },
+    machine: { cpus: 2, cpuModel: 'A CPU', memoryBytes: 2 ** 33, os: 'Linux', node: 'v26.0.0' },
     build: { version: '1.2.3', commit: '0123456789abcdef0123-dirty' },
     command: ['bench', 'pipeline'],
     settings: { nodes: 3 },

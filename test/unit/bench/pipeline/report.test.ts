@@ -44,7 +44,7 @@ describe('the report', () => {
 
   it('states the machine, time, version and command of the run', () => {
     const page = everything();
-    for (const text of ['2026-01-02 03:04:05 UTC', '2 × A CPU, 8.0 GiB', 'Node v20.0.0']) {
+    for (const text of ['2026-01-02 03:04:05 UTC', '2 × A CPU, 8.0 GiB', 'Node v26.0.0']) {
       expect(page).toContain(text);
     }
     expect(page).toContain('1.2.3, commit 0123456789ab, with uncommitted changes');
