@@ -98,7 +98,7 @@ const SAMPLE_MS = 0.5;
 /** The clocks of the real machine, in milliseconds. */
 export interface HostClocks {
   wallMs(): number;
-  /** The CPU time of the main thread, or more. */
+  /** The CPU time of the main thread. */
   cpuMs(): number;
 }
 
@@ -106,14 +106,11 @@ const HOST_CLOCKS: HostClocks = {
   wallMs: () => performance.now(),
   cpuMs: () => {
     // Linux updates a thread's time only at timer ticks, and when the thread asks for the time of its process.
-    const ofProcess = process.cpuUsage();
-    // Node.js 20 has only the time of all threads together.
-    const { user, system } = (process as ThreadUsage).threadCpuUsage?.() ?? ofProcess;
+    process.cpuUsage();
+    const { user, system } = process.threadCpuUsage();
     return (user + system) / 1000;
   },
 };
-
-type ThreadUsage = { threadCpuUsage?: () => NodeJS.CpuUsage };
 
 /**
  * Gives the tasks the time that they really take in this process, without the time in which other processes had its

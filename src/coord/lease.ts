@@ -26,9 +26,7 @@ export async function lease(pool: Pool, options: LeaseOptions = {}): Promise<Lea
 }
 
 export function disposable<T extends object>(handle: T, kept: KeptLease): T {
-  const { asyncDispose } = Symbol as { readonly asyncDispose?: symbol };
-  if (asyncDispose === undefined) return handle;
-  return Object.assign(handle, { [asyncDispose]: () => kept.release() });
+  return Object.assign(handle, { [Symbol.asyncDispose]: () => kept.release() });
 }
 
 /** A grant whose reply is lost leaves an unused lease, which expires. */

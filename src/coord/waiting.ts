@@ -18,15 +18,9 @@ export interface RetryOptions extends CallOptions {
   readonly isRetryable?: (error: unknown) => boolean;
 }
 
-/** `AbortSignal.any` refers to its sources weakly, and a timeout signal that is garbage collected never fires. */
-const sourcesOf = new WeakMap<AbortSignal, readonly AbortSignal[]>();
-
 /** Unlike a listener, this does not count toward the listener limit of a signal that many calls share. */
 export function anySignal(...signals: readonly (AbortSignal | undefined)[]): AbortSignal {
-  const sources = signals.filter((signal) => signal !== undefined);
-  const combined = AbortSignal.any(sources);
-  sourcesOf.set(combined, sources);
-  return combined;
+  return AbortSignal.any(signals.filter((signal) => signal !== undefined));
 }
 
 export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {

@@ -363,7 +363,7 @@ export class Timeline {
     const untilMs = isWanted && this.#followsReal ? this.#nextAlarmMs : Infinity;
     if (this.#sleep?.untilMs !== untilMs) this.#cancelSleep();
     if (untilMs === Infinity) return;
-    // Node.js 24 prints a warning for a negative delay.
+    // Node.js prints a warning for a negative delay.
     const delayMs = Math.max(0, untilMs - this.#nowMs);
     this.#sleep ??= { untilMs, timer: new RealTimer(delayMs, this.#onSlept) };
     this.#sleep.timer.keepAlive(this.#waitingCount > 0);

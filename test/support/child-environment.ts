@@ -1,5 +1,4 @@
 /** Sets up the environment so that the hundreds of Node.js processes that the tests start need less CPU time. */
-import path from 'node:path';
 import process from 'node:process';
 
 const { env } = process;
@@ -10,7 +9,3 @@ if (env.NODE_EXTRA_CA_CERTS !== undefined) {
   env.REGISTRY_CA_CERTS = env.NODE_EXTRA_CA_CERTS;
   delete env.NODE_EXTRA_CA_CERTS;
 }
-
-const preload = `--require ${JSON.stringify(path.join(import.meta.dirname, 'program-preload.cjs'))}`;
-const options = env.NODE_OPTIONS ?? '';
-if (!options.includes(preload)) env.NODE_OPTIONS = `${options} ${preload}`.trim();

@@ -6,8 +6,8 @@ import { ProcessCluster } from './process-cluster.ts';
 const BUDGET_BYTES = 512 << 20;
 /** Allowance for thread stacks. The limit counts their full mapped size, although little of it is used. */
 const STACKS_BYTES = 128 << 20;
-/** From Node.js 24 on, V8 maps its whole space for compiled code as writable, so the limit counts that too. */
-const CODE_RANGE_BYTES = Number.parseInt(process.versions.node, 10) >= 24 ? 512 << 20 : 0;
+/** V8 maps its whole space for compiled code as writable, so the limit counts that too. */
+const CODE_RANGE_BYTES = 512 << 20;
 
 export const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
 

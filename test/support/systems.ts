@@ -27,8 +27,6 @@ export const LACKS = {
   longWrites: IS_WINDOWS && process.env['WINEPREFIX'] !== undefined,
   /** Only Linux has `/dev/full`. */
   fullDevice: process.platform !== 'linux',
-  /** Only Linux comes with a `stat` program that describes a file system. */
-  gnuStat: process.platform !== 'linux',
   /** Only Linux has `/proc`. */
   procFiles: process.platform !== 'linux',
   /** Only Linux opens files with O_DSYNC. The others write in the event loop, and sync separately. */

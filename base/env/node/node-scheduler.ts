@@ -65,7 +65,7 @@ function runAll(due: readonly Task[], keep: (left: readonly Task[]) => void): vo
   }
 }
 
-/** A deadline that has passed gives a negative delay, for which Node.js 24 would print a warning. */
+/** A deadline that has passed gives a negative delay, for which Node.js would print a warning. */
 export const nodeScheduler: Scheduler = {
   after(delayMs, fn) {
     const timer = setTimeout(fn, Math.max(0, delayMs));

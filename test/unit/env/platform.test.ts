@@ -23,7 +23,7 @@ import { renameNow } from '../../../base/env/node/disk/rename.ts';
 import { realClock } from '../../../base/env/node/node-clock.ts';
 import { passwordInFile } from '../../../src/app/client/password-file.ts';
 import { replaceFile } from '../../../src/app/host/directory/node-file.ts';
-import { LACKS, imitate } from '../../support/systems.ts';
+import { imitate } from '../../support/systems.ts';
 
 let dir = '';
 beforeEach(() => {
@@ -117,7 +117,7 @@ describe('a rename over an open file', () => {
 });
 
 describe('the free space', () => {
-  function report(sizes: { bsize: number; frsize: number | undefined }): void {
+  function report(sizes: { bsize: number; frsize: number }): void {
     const counts = Object.assign(fs.statfsSync(dir), { blocks: 1000, bavail: 10 }, sizes);
     vi.spyOn(fs, 'statfsSync').mockReturnValue(counts);
     vi.spyOn(fs.promises, 'statfs').mockResolvedValue(counts);
@@ -131,12 +131,6 @@ describe('the free space', () => {
     report({ bsize: 1 << 20, frsize: 16_384 });
     const space = { freeBytes: 10 * unit, sizeBytes: 1000 * unit };
     expect([diskSpaceOf(dir), await readDiskSpace(dir)]).toEqual([space, space]);
-  });
-
-  it.skipIf(LACKS.gnuStat)('is right on virtiofs without `frsize`', () => {
-    const { bsize } = fs.statfsSync(dir);
-    report({ bsize: 1 << 20, frsize: undefined });
-    expect(diskSpaceOf(dir).freeBytes).toBe(10 * bsize);
   });
 });
 

@@ -30,7 +30,6 @@ import { watchSize } from '../../../../base/env/node/disk/directory-size.ts';
 import { diskSpaceOf } from '../../../../base/env/node/disk/disk-space.ts';
 import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
 import { NodeScratchFiles } from '../../../../base/env/node/disk/scratch-files.ts';
-import { optimizeEarly } from '../../../../base/env/node/early-optimization.ts';
 import { letHeapGrow } from '../../../../base/env/node/heap/heap-growth.ts';
 import { nurseryPolicy } from '../../../../base/env/node/heap/nursery.ts';
 import { V8HeapGauge } from '../../../../base/env/node/heap/v8-heap-gauge.ts';
@@ -209,7 +208,6 @@ export async function runNode(started: NodeProcess): Promise<number> {
   sessions.subscriptions.start(log);
   const { sqlPort, httpPort, etcdPort } = config;
   log.info({ sqlPort, httpPort, etcdPort }, 'node: started');
-  optimizeEarly();
   service.follow(() => {
     const why = node.whyNotReady;
     const state = why === undefined ? 'ready' : `not ready: ${why}`;

@@ -70,7 +70,7 @@ export class FileQueue {
 /** Returns the code of a failed system call, such as `ENOENT`, or an empty string for any other error. */
 export function errnoOf(error: unknown): string {
   const { code, errno } = (error ?? {}) as NodeJS.ErrnoException;
-  // Node.js 20 has no name for EDQUOT.
+  // Node.js has no name for EDQUOT.
   if (errno === -constants.errno.EDQUOT) return 'EDQUOT';
   return typeof code === 'string' ? code : '';
 }
