@@ -89,8 +89,8 @@ export class RecipeCoordinator extends EtcdCoordinator {
   async #untilDeleted(client: EtcdClient, key: Uint8Array, revision: number): Promise<void> {
     const stream = this.#streams.get(client) ?? client.openWatchStream(this.onFailure);
     this.#streams.set(client, stream);
-    let onDelete: () => void;
-    const deleted = new Promise<void>((resolve) => (onDelete = resolve));
+    const { promise: deleted, resolve: onDelete }: PromiseWithResolvers<void> =
+      Promise.withResolvers();
     const id = await stream.watch(key, ({ isDelete }) => isDelete && onDelete(), revision);
     await deleted;
     stream.cancel(id);

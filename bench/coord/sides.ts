@@ -81,9 +81,8 @@ export async function measureOn<C extends Coordinator>(
   const maxSeconds = warmUpSeconds + seconds + OVERTIME_MAX_SECONDS;
   const timeout = new QuorateError('bench', `the measurement took more than ${maxSeconds} s`);
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    let fail: OnFailure;
-    const failed = new Promise<never>((_resolve, reject) => (fail = reject));
-    const coordinator = connect((error) => fail(error));
+    const { promise: failed, reject: fail } = Promise.withResolvers<never>();
+    const coordinator = connect(fail);
     const timer = setTimeout(() => fail(timeout), 1000 * maxSeconds);
     const sample = await Promise.race([take(coordinator), failed]).finally(() => {
       clearTimeout(timer);

@@ -50,7 +50,7 @@ function belowOuterJoin(rel: Rel, reader: Reader): Reader {
   const nullable = outputIds(
     rel.joinKind === 'full' ? rel : rel.joinKind === 'right' ? rel.left : rel.right,
   );
-  return { ...reader, isPushed: ![...reader.columns].some((id) => nullable.has(id)) };
+  return { ...reader, isPushed: reader.columns.isDisjointFrom(nullable) };
 }
 
 function readersIn(rel: Rel): Reader[] {

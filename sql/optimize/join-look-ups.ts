@@ -225,7 +225,7 @@ function lookUpPastGuards(
 function withoutGuards(given: Rel, ids: ReadonlySet<ColumnId>): Rel {
   const rel = mapInputs(given, (input) => withoutGuards(input, ids));
   if (rel.kind !== 'project' || rel.guarded === undefined) return rel;
-  return { ...rel, guarded: new Set([...rel.guarded].filter((id) => !ids.has(id))) };
+  return { ...rel, guarded: rel.guarded.difference(ids) };
 }
 
 /** A pushed condition also sees rows that the relation discards later, so no such row may make it fail. */

@@ -482,7 +482,7 @@ function buildJoins(tree: JoinTree, leaves: readonly Leaf[], ties: JoinPredicate
     }
     const [left, right] = [build(part.left), build(part.right)];
     const both = new Set([...left.leaves, ...right.leaves]);
-    const ready = [...waiting].filter((tie) => [...tie.leaves].every((leaf) => both.has(leaf)));
+    const ready = [...waiting].filter((tie) => tie.leaves.isSubsetOf(both));
     for (const tie of ready) waiting.delete(tie);
     const held = ready.map(({ condition }) => condition);
     const { rows } = part;

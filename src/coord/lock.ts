@@ -118,8 +118,10 @@ function takeTurn(
   const turns = lastTurns.get(pool) ?? new Map<string, Turn>();
   lastTurns.set(pool, turns);
   const previous = turns.get(name);
-  const [joined, onJoined] = newLatch();
-  const [finished, finish] = newLatch();
+  const { promise: joined, resolve: onJoined }: PromiseWithResolvers<void> =
+    Promise.withResolvers();
+  const { promise: finished, resolve: finish }: PromiseWithResolvers<void> =
+    Promise.withResolvers();
   const turn = { joined, finished };
   turns.set(name, turn);
   const onFinished = (): void => {
@@ -128,10 +130,4 @@ function takeTurn(
     if (turns.get(name) === turn) turns.delete(name);
   };
   return { previous, onJoined, onFinished };
-}
-
-function newLatch(): [Promise<void>, () => void] {
-  let open = (): void => undefined;
-  const opened = new Promise<void>((resolve) => (open = resolve));
-  return [opened, open];
 }

@@ -43,8 +43,7 @@ export class Received<Response> implements ResponseStream<Response> {
   }
 
   stall(): void {
-    let end = (): void => undefined;
-    const over = new Promise<void>((resolve) => (end = resolve));
+    const { promise: over, resolve: end }: PromiseWithResolvers<void> = Promise.withResolvers();
     this.#stall = { over, end };
   }
 

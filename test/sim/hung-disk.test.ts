@@ -101,8 +101,7 @@ function hangEngines(
   ids: number[],
   call: 'batch' | 'iterate',
 ): () => void {
-  let end: (() => void) | undefined;
-  const ended = new Promise<void>((resolve) => (end = resolve));
+  const { promise: ended, resolve: end }: PromiseWithResolvers<void> = Promise.withResolvers();
   for (const id of ids) {
     const { engine } = cluster.at(id);
     const [batch, iterate] = [engine.batch.bind(engine), engine.iterate.bind(engine)];

@@ -128,8 +128,7 @@ it('a follower that cannot apply entries falls behind instead of keeping them in
   const { store, mvcc } = must(cluster.at(setting.others[0]).node);
   const { replica, raft } = must([...store.groups()][0]);
   const apply = replica.apply.bind(replica);
-  let resume = (): void => undefined;
-  const resumed = new Promise<void>((resolve) => (resume = resolve));
+  const { promise: resumed, resolve: resume }: PromiseWithResolvers<void> = Promise.withResolvers();
   replica.apply = (...args) => resumed.then(() => apply(...args));
   const { signal } = new AbortController();
   const count = 200;

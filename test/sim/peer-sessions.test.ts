@@ -40,8 +40,8 @@ it('shows the progress of COPY on all nodes, with details only for roles that ma
     tuples_processed, tuples_excluded FROM pg_stat_progress_copy`;
   /** Returns the output of `query` while the client stalls, after its input or at the first row of the output. */
   const during = async (text: string, input: string, query = progress): Promise<string> => {
-    let proceed = (): void => undefined;
-    const stall = new Promise<void>((resolve) => (proceed = resolve));
+    const { promise: stall, resolve: proceed }: PromiseWithResolvers<void> =
+      Promise.withResolvers();
     const sink = Object.assign(new CollectingSink(() => session.format()), {
       async *copyIn(): AsyncIterable<Uint8Array> {
         yield Buffer.from(input);

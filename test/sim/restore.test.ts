@@ -76,8 +76,8 @@ it('removes the rows of a restore whose node has crashed', () =>
     const kv = must(at.cluster.kv(leader));
     const size = (): Promise<number> => at.world.settle(kv.sizeOf(TABLES_SPAN));
     let parts = 0;
-    let reached = (): void => undefined;
-    const midway = new Promise<void>((resolve) => (reached = resolve));
+    const { promise: midway, resolve: reached }: PromiseWithResolvers<void> =
+      Promise.withResolvers();
     const stall = (): Promise<void> => new Promise(() => reached());
     await startRestore(at, gateway, { beforeRows: () => (++parts === 10 ? stall() : undefined) });
     await at.world.settle(midway);

@@ -18,10 +18,8 @@ export async function textOf(
   return (await store.read(name, part, NEVER))?.toString();
 }
 
-export async function namesIn(store: ObjectStore, folder = ''): Promise<string[]> {
-  const names = [];
-  for await (const { name } of store.list(folder, NEVER)) names.push(name);
-  return names;
+export function namesIn(store: ObjectStore, folder = ''): Promise<string[]> {
+  return Array.fromAsync(store.list(folder, NEVER), ({ name }) => name);
 }
 
 /** `base` is the start of a location, such as `file:`. Each call of `portsOf` stands for another node. */
@@ -84,8 +82,7 @@ export function objectStoreContract(base: string, portsOf: () => BackupPorts): v
     for (const name of names.toReversed()) await put(store, name);
     await put(portsOf().open(`${location}2`), 'elsewhere');
     expect(await namesIn(store)).toEqual(names);
-    const found = [];
-    for await (const object of store.list('a/', NEVER)) found.push(object);
+    const found = await Array.fromAsync(store.list('a/', NEVER));
     expect(found).toEqual([
       { name: 'a/b/c', sizeBytes: 5 },
       { name: 'a/d', sizeBytes: 3 },

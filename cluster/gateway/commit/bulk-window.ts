@@ -34,8 +34,9 @@ export class BulkWindow {
     const { scheduler, counters } = this.#env;
     counters.bulkWritesQueued++;
     const abort = new AbortController();
-    let endWait = (): void => undefined;
-    void sessionWait(session, 'bulk wait', new Promise<void>((resolve) => (endWait = resolve)));
+    const { promise: waited, resolve: endWait }: PromiseWithResolvers<void> =
+      Promise.withResolvers();
+    void sessionWait(session, 'bulk wait', waited);
     const timer = scheduler.after(WAIT_MAX_MS, () => {
       endWait();
       counters.bulkWritesRejected++;

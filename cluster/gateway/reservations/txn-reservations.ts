@@ -377,7 +377,7 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     const mayOverlap = services.shortcuts['overlapped-claims'] && !snapshot.isHeld;
     const fetch = mayOverlap && !this.#leadsAll(claims) ? wanted.fetch?.() : undefined;
     if (fetch === undefined) return sent.then(onGranted);
-    const fetching = new Promise((resolve) => resolve(fetch()));
+    const fetching = Promise.try(fetch);
     return allEnded([sent, fetching]).then(([granted]) => onGranted(granted));
   }
 

@@ -39,12 +39,12 @@ export class KeyLeases {
     for (const [key, endMs] of this.#pausedKeys) if (endMs <= nowMs) this.#pausedKeys.delete(key);
     if (nowMs < this.#pausedUntilMs || keys.some((key) => this.#pausedKeys.has(key)))
       return undefined;
-    let wake: (() => void) | undefined;
-    const granted = { keys, onWanted, ended: new Promise<void>((resolve) => (wake = resolve)) };
+    const { promise: ended, resolve: wake }: PromiseWithResolvers<void> = Promise.withResolvers();
+    const granted = { keys, onWanted, ended };
     const release = (): void => {
       timer.cancel();
       this.#granted.delete(granted);
-      wake?.();
+      wake();
     };
     const untilMs = clock.monotonicMs() + durationMs;
     // A timer may fire early.

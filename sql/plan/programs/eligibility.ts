@@ -160,7 +160,7 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
   }
 
   const slots = slotsOf(change.kind === 'insert' ? change : must(scan));
-  if ([...used].some((id) => !slots.has(id))) return 'notOneRow';
+  if (!used.isSubsetOf(slots)) return 'notOneRow';
   const slotted = (scalar: Scalar): Scalar => bySlot(scalar, slots);
   const where = conflict?.update?.where;
   const program: RowChange = {

@@ -236,8 +236,7 @@ function isStoppedBy(own: History, other: History): boolean {
     if (rival.before !== undefined && rival.after !== undefined) return false;
     // It does notice a delete, also if it has failed here and has changed nothing.
     const { assigned, rechecked } = write.step.facts;
-    if (!isDone(write) && rival.before !== undefined)
-      return [...assigned].some((name) => rechecked.has(name));
+    if (!isDone(write) && rival.before !== undefined) return !assigned.isDisjointFrom(rechecked);
     return isCompareAndSet(own, write);
   });
 }
@@ -297,7 +296,7 @@ function wouldMiss(read: Read, failed: Write, rivals: readonly Write[]): boolean
   return (
     isUnlocked(read, failed) &&
     storageIdOf(read.table) === storageIdOf(failed.table) &&
-    [...failed.step.facts.assigned].some((name) => read.columns.has(name)) &&
+    !failed.step.facts.assigned.isDisjointFrom(read.columns) &&
     rivals.some((rival) => isSameRow(failed, rival) && matches(read, rival, rival.before))
   );
 }
@@ -386,7 +385,7 @@ const sharing = new WeakMap<Step, Map<Step, boolean>>();
 
 function shareKey(one: Step, other: Step): boolean {
   const known = sharing.get(one) ?? new Map<Step, boolean>();
-  const isShared = known.get(other) ?? [...one.keys].some((key) => other.keys.has(key));
+  const isShared = known.get(other) ?? !one.keys.isDisjointFrom(other.keys);
   sharing.set(one, known.set(other, isShared));
   return isShared;
 }
@@ -447,7 +446,7 @@ function isCompareAndSet({ reads }: History, write: Write): boolean {
 
 /** Returns whether a read has all the columns by which a later write finds its row. */
 function picksRow({ step, columns }: Read, write: Write): boolean {
-  return step.at < write.step.at && [...write.step.facts.tested].every((name) => columns.has(name));
+  return step.at < write.step.at && write.step.facts.tested.isSubsetOf(columns);
 }
 
 /** Returns the time of the first of `locks` that excludes one of `others`, or Infinity. */

@@ -205,8 +205,7 @@ export class Stage {
   }
 
   #newGate(): { isOpen: boolean; readonly opened: Promise<void>; readonly open: () => void } {
-    let resolve: () => void;
-    const opened = new Promise<void>((each) => (resolve = each));
+    const { promise: opened, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
     const open = (): void => {
       gate.isOpen = true;
       resolve();

@@ -153,8 +153,7 @@ describe('a damaged chain', () => {
     const { stores, run, backUp, paths, session } = await start();
     await run('CREATE TABLE t (n int)');
     await backUp('continuous');
-    let resume!: (fault: undefined) => void;
-    const resumed = new Promise<undefined>((resolve) => (resume = resolve));
+    const { promise: resumed, resolve: resume } = Promise.withResolvers<undefined>();
     const isHeld = new Promise<void>((resolve) => {
       stores.fault = ({ kind, path }) =>
         kind === 'create' && /data.*full/.test(path) ? (resolve(), resumed) : undefined;

@@ -24,14 +24,13 @@ interface Accepted {
 }
 
 async function connected(): Promise<{ client: net.Socket; server: Accepted }> {
-  let resolveAccepted: (accepted: Accepted) => void = () => undefined;
-  const accepted = new Promise<Accepted>((resolve) => (resolveAccepted = resolve));
+  const { promise: accepted, resolve: resolveAccepted } = Promise.withResolvers<Accepted>();
   const listener = await clientSockets().listen({ host: HOST, port: 0 }, (socket) => {
     const received: Buffer[] = [];
-    let onDrain = (): void => undefined;
-    let onClose = (): void => undefined;
-    const drained = new Promise<void>((resolve) => (onDrain = resolve));
-    const closed = new Promise<void>((resolve) => (onClose = resolve));
+    const { promise: drained, resolve: onDrain }: PromiseWithResolvers<void> =
+      Promise.withResolvers();
+    const { promise: closed, resolve: onClose }: PromiseWithResolvers<void> =
+      Promise.withResolvers();
     const onEnd = (): void => socket.end();
     socket.setHandlers({ onData: (bytes) => void received.push(bytes), onDrain, onEnd, onClose });
     resolveAccepted({ socket, received, drained, closed });
@@ -80,8 +79,7 @@ it('can still be written to when the client has ended its side', async () => {
   listeners.push(listener);
   const client = net.connect({ host: HOST, port: listener.port, allowHalfOpen: true });
   client.end('question');
-  const got: Buffer[] = [];
-  for await (const bytes of client) got.push(bytes as Buffer);
+  const got = await Array.fromAsync<Buffer>(client);
   expect(Buffer.concat(got).toString()).toBe('answer');
 });
 
@@ -139,8 +137,7 @@ it.skipIf(LACKS.unixSockets)(
     });
     const client = net.connect(file);
     client.write('hello');
-    const got: Buffer[] = [];
-    for await (const bytes of client) got.push(bytes as Buffer);
+    const got = await Array.fromAsync<Buffer>(client);
     expect(Buffer.concat(got).toString()).toBe('hello from here');
     for (const listener of listeners.splice(0)) await listener.close();
     expect(fs.existsSync(file)).toBe(false);

@@ -177,8 +177,7 @@ export abstract class Call
       return true;
     }
     if (this.#congestion === undefined) {
-      let resolve = (): void => undefined;
-      const drained = new Promise<void>((done) => (resolve = done));
+      const { promise: drained, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
       this.#congestion = { drained, resolve };
     }
     return false;

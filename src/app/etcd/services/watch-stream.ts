@@ -237,8 +237,7 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
     // A client would resume a watch of a future revision from the answer, and get events that it has excluded.
     for (const { request } of this.#watchers.values()) if (request.startRevision > ts + 1) return;
     const behind = new Set([...this.#watchers.values()].filter(({ position }) => position < ts));
-    let pass = (): void => undefined;
-    const passed = new Promise<void>((resolve) => (pass = resolve));
+    const { promise: passed, resolve: pass }: PromiseWithResolvers<void> = Promise.withResolvers();
     const barrier = (this.#barrier = { ts, behind, passed, pass });
     for (const watcher of behind) watcher.catchUp(ts);
     this.#arrive(barrier, undefined);

@@ -528,8 +528,8 @@ it('TXN-7: detects a write that commits and is flushed while validation reads th
   await write(b, 'elsewhere');
   await flush();
   const ask = mvcc.hasNewer.bind(mvcc);
-  let answer = (): void => undefined;
-  const slowness = new Promise<void>((resolve) => (answer = resolve));
+  const { promise: slowness, resolve: answer }: PromiseWithResolvers<void> =
+    Promise.withResolvers();
   mvcc.hasNewer = async (span, ts) => (await Promise.all([ask(span, ts), slowness]))[0];
   const reply = prepare({
     readTs,

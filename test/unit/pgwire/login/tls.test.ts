@@ -174,8 +174,7 @@ async function answerTo(options: tls.ConnectionOptions): Promise<string> {
   const socket = tls.connect({ ...direct(), ...options });
   socket.write(serialize.startup({ user: 'postgres', database: 'db' }));
   socket.write(serialize.end());
-  const got: Buffer[] = [];
-  for await (const bytes of socket) got.push(bytes as Buffer);
+  const got = await Array.fromAsync<Buffer>(socket);
   return Buffer.concat(got).toString('latin1');
 }
 

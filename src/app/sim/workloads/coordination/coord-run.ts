@@ -173,7 +173,7 @@ export function hasFailedWith(outcome: ClientOutcome<unknown>, sqlState: string)
 
 /** Runs a check in a function that a node calls. An error fails the run as an unhandled rejection, and not the node. */
 export function inCallback(check: () => unknown): void {
-  void new Promise((resolve) => resolve(check()));
+  void Promise.try(check);
 }
 
 export function requireThat(condition: boolean, problem: string): void {
