@@ -82,8 +82,7 @@ export class Runner {
 
   /** Returns the value named `what`, which `make` creates on first use. */
   once<T>(what: string, make: () => T): T {
-    if (!this.#made.has(what)) this.#made.set(what, make());
-    return this.#made.get(what) as T;
+    return this.#made.getOrInsertComputed(what, () => make()) as T;
   }
 
   /** Arranges for the server to stop with this runner. */

@@ -31,9 +31,7 @@ const decisions = filesUnder('docs/internals/adr', /\d{4}-.+\.md$/);
 const texts = new Map<string, string>();
 
 function read(file: string): string {
-  const text = texts.get(file) ?? fs.readFileSync(path.join(root, file), 'utf8');
-  texts.set(file, text);
-  return text;
+  return texts.getOrInsertComputed(file, () => fs.readFileSync(path.join(root, file), 'utf8'));
 }
 
 const proseOf = (file: string): string => read(file).replace(/```[\s\S]*?```/g, '');

@@ -87,8 +87,9 @@ export class RecipeCoordinator extends EtcdCoordinator {
   }
 
   async #untilDeleted(client: EtcdClient, key: Uint8Array, revision: number): Promise<void> {
-    const stream = this.#streams.get(client) ?? client.openWatchStream(this.onFailure);
-    this.#streams.set(client, stream);
+    const stream = this.#streams.getOrInsertComputed(client, () =>
+      client.openWatchStream(this.onFailure),
+    );
     const { promise: deleted, resolve: onDelete }: PromiseWithResolvers<void> =
       Promise.withResolvers();
     const id = await stream.watch(key, ({ isDelete }) => isDelete && onDelete(), revision);

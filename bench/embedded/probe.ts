@@ -90,7 +90,7 @@ class Stopwatch {
     const { user, system } = process.cpuUsage(cpu);
     const wallMs = (performance.now() - beganMs) / count;
     const times = { wallMs, cpuMs: (user + system) / 1000 / count };
-    this.#samples.set(step, [...(this.#samples.get(step) ?? []), times]);
+    this.#samples.getOrInsert(step, []).push(times);
     return result;
   }
 

@@ -135,7 +135,7 @@ export async function measureRoundTrips(
       }
       for (const [i, { name }] of script.steps.entries()) {
         const { median } = spreadOf(times[i] ?? []);
-        if (name !== undefined) costs.set(name, [...(costs.get(name) ?? []), median]);
+        if (name !== undefined) costs.getOrInsert(name, []).push(median);
       }
     }
   }

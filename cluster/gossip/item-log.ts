@@ -59,8 +59,7 @@ export class ItemLog {
 
   /** Adds an item in place of its earlier version. The log keeps `item.value`, which must not change afterwards. */
   add({ topic, key, major, minor, value }: GossipItem, source?: number): void {
-    const byKey = this.#byTopic.get(topic) ?? new Map<number, Entry>();
-    this.#byTopic.set(topic, byKey);
+    const byKey = this.#byTopic.getOrInsertComputed(topic, () => new Map<number, Entry>());
     this.#delete(byKey, key);
     const entry = { topic, key, major, minor, value, seq: ++this.#seq, source, isLive: true };
     byKey.set(key, entry);
@@ -110,9 +109,10 @@ export class ItemLog {
   }
 
   #streamOf(peer: NodeId): Stream {
-    const stream = this.#streams.get(peer) ?? { acknowledged: 0, received: NO_CURSOR };
-    this.#streams.set(peer, stream);
-    return stream;
+    return this.#streams.getOrInsertComputed(peer, () => ({
+      acknowledged: 0,
+      received: NO_CURSOR,
+    }));
   }
 
   #delete(byKey: Map<number, Entry>, key: number): void {

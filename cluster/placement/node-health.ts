@@ -62,11 +62,10 @@ export class NodeHealth {
   }
 
   #of(id: NodeId): Liveness {
-    let heard = this.#liveness.get(id);
-    if (heard === undefined) {
-      heard = { isUp: false, sinceMs: this.#clock.nowMs(), falls: 0 };
-      this.#liveness.set(id, heard);
-    }
-    return heard;
+    return this.#liveness.getOrInsertComputed(id, () => ({
+      isUp: false,
+      sinceMs: this.#clock.nowMs(),
+      falls: 0,
+    }));
   }
 }

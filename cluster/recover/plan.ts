@@ -140,7 +140,7 @@ function rangesOf(
   const byRange = new Map<RangeId, Candidate[]>();
   for (const candidate of candidates) {
     const { rangeId: id } = candidate.descriptor;
-    byRange.set(id, [...(byRange.get(id) ?? []), candidate]);
+    byRange.getOrInsert(id, []).push(candidate);
   }
   const best = bestOf(byRange);
   const ranked = candidates.toSorted(

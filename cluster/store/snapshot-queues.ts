@@ -25,13 +25,12 @@ export class SnapshotQueues {
    * called immediately.
    */
   add(peer: NodeId, range: RangeId, send: () => Outcome): Outcome {
-    const queue = this.#queues.get(peer) ?? {
+    const queue = this.#queues.getOrInsertComputed(peer, () => ({
       ranges: new Map<RangeId, Outcome>(),
       last: undefined,
-    };
+    }));
     const known = queue.ranges.get(range);
     if (known !== undefined) return known;
-    this.#queues.set(peer, queue);
     const outcome = (queue.last?.then(send) ?? send()).finally(() => {
       queue.ranges.delete(range);
       if (queue.ranges.size === 0) this.#queues.delete(peer);

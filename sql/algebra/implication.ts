@@ -61,10 +61,9 @@ export function implies(
 ): boolean {
   const key = scalarKey(predicate);
   if (conditions.some((condition) => scalarKey(condition) === key)) return true;
-  let needed = predicates.get(predicate);
-  if (needed === undefined) {
-    predicates.set(predicate, (needed = formulaOf(predicate, true, NOTHING_KNOWN)));
-  }
+  const needed = predicates.getOrInsertComputed(predicate, () =>
+    formulaOf(predicate, true, NOTHING_KNOWN),
+  );
   const parts = conditions.map((condition) => formulaOf(condition, true, valueOf));
   return proves({ kind: 'and', parts }, needed, { stepsLeft: PROOF_STEPS_MAX });
 }

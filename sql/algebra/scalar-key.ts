@@ -120,7 +120,7 @@ function relKey(rel: Rel, keying: Keying): string {
   const { places } = keying;
   // Visit the inputs first, so that their columns have positions before any expression refers to them.
   const inputs = inputsOf(rel).map((input) => relKey(input, keying));
-  for (const { id } of outputColumns(rel)) if (!places.has(id)) places.set(id, places.size);
+  for (const { id } of outputColumns(rel)) places.getOrInsert(id, places.size);
   const scalars = scalarsOf(rel).map((scalar) => keyWithin(scalar, keying));
   return `{${rel.kind} ${detailOf(rel, places)} [${inputs.join()}] ${scalars.join()}}`;
 }

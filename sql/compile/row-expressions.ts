@@ -85,15 +85,13 @@ export function contextOf(
 const foldContexts = new Map<unknown, typeof FOLD_CONTEXT>();
 
 function foldContextWith(dateOrder: (typeof FOLD_CONTEXT)['dateOrder']): typeof FOLD_CONTEXT {
-  let context = foldContexts.get(dateOrder);
-  if (context === undefined) {
-    // Spreading would call the getters of the context, which throw.
-    context = Object.create(FOLD_CONTEXT, {
-      dateOrder: { value: dateOrder },
-    }) as typeof FOLD_CONTEXT;
-    foldContexts.set(dateOrder, context);
-  }
-  return context;
+  return foldContexts.getOrInsertComputed(
+    dateOrder,
+    () =>
+      Object.create(FOLD_CONTEXT, {
+        dateOrder: { value: dateOrder },
+      }) as typeof FOLD_CONTEXT,
+  );
 }
 
 export function contextIn(

@@ -57,8 +57,7 @@ function edgesByOtherEnd(
   referencesOf(kinds, descriptor).forEach((edge) => {
     const other = otherEnd(edge, descriptor.id);
     if (other === descriptor.id) return;
-    if (!byOther.has(other)) byOther.set(other, []);
-    must(byOther.get(other)).push(edge);
+    byOther.getOrInsert(other, []).push(edge);
   });
   grouped.set(descriptor, byOther);
   return byOther;

@@ -118,8 +118,7 @@ function indexed(edges: readonly Dependency[]): Edges {
   const byEnd = new Map<string, Dependency[]>();
   for (const edge of all) {
     for (const key of [addressKey(edge.from), addressKey(edge.to)]) {
-      if (!byEnd.has(key)) byEnd.set(key, []);
-      must(byEnd.get(key)).push(edge);
+      byEnd.getOrInsert(key, []).push(edge);
     }
   }
   return { all, byEnd };

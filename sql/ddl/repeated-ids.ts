@@ -39,8 +39,7 @@ export class RepeatedIds {
   }
 
   async objectId(group: string | undefined, allocate: () => MaybePromise<number>): Promise<number> {
-    const ids = this.#objects.get(group) ?? new Repeated();
-    this.#objects.set(group, ids);
+    const ids = this.#objects.getOrInsertComputed(group, () => new Repeated());
     return ids.next() ?? ids.add(await allocate());
   }
 

@@ -126,10 +126,9 @@ const sets = lazy(() =>
 function byName<T extends Declaration>(entries: readonly T[]): Map<string, T[]> {
   const map = new Map<string, T[]>();
   for (const item of entries) {
-    const list = map.get(item.name) ?? [];
+    const list = map.getOrInsert(item.name, []);
     if (item.optionalCount === 0) list.push(item);
     else list.push(...overloadsOf(item));
-    map.set(item.name, list);
   }
   return map;
 }

@@ -156,9 +156,10 @@ const knownColumns = new WeakMap<Rel, Map<ColumnId, Distribution | undefined>>()
 /** Returns undefined if the relation does not have the column. */
 function columnOf(rel: Rel, id: ColumnId): Distribution | undefined {
   if (rel.kind === 'join') return outputIds(rel).has(id) ? joinedColumn(rel, id) : undefined;
-  let columns = knownColumns.get(rel);
-  if (columns === undefined)
-    knownColumns.set(rel, (columns = new Map<ColumnId, Distribution | undefined>()));
+  const columns = knownColumns.getOrInsertComputed(
+    rel,
+    () => new Map<ColumnId, Distribution | undefined>(),
+  );
   if (!columns.has(id)) {
     const type = outputColumns(rel).find((column) => column.id === id)?.type;
     columns.set(id, type && (derivedColumn(rel, id, type) ?? evenDistribution(type, rowsOf(rel))));

@@ -106,9 +106,7 @@ function pairOf(equality: BinaryScalar): Pair | undefined {
 function partnersOf(pairs: readonly Pair[]): ReadonlyMap<ColumnId, readonly ColumnScalar[]> {
   const partners = new Map<ColumnId, ColumnScalar[]>();
   const add = ({ id }: ColumnScalar, other: ColumnScalar): void => {
-    const list = partners.get(id);
-    if (list === undefined) partners.set(id, [other]);
-    else list.push(other);
+    partners.getOrInsert(id, []).push(other);
   };
   for (const [a, b] of pairs) {
     add(a, b);

@@ -84,9 +84,7 @@ export function conditionsByColumn(
   const own = outputIds(scan);
   const byColumn = new Map<ColumnId, Condition[]>();
   const add = (column: ColumnScalar, condition: Condition): void => {
-    const list = byColumn.get(column.id);
-    if (list === undefined) byColumn.set(column.id, [condition]);
-    else list.push(condition);
+    byColumn.getOrInsert(column.id, []).push(condition);
   };
   for (let i = 0; i < conjuncts.length; i++) {
     const conjunct = conjuncts[i] as Scalar;

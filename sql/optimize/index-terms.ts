@@ -31,8 +31,7 @@ const FIRST_VIRTUAL_ID = -(1 << 29);
 const known = new WeakMap<TableDescriptor, Map<number, Terms>>();
 
 function termsOf(table: TableDescriptor, index: IndexDescriptor): Terms {
-  let ofTable = known.get(table);
-  if (ofTable === undefined) known.set(table, (ofTable = new Map<number, Terms>()));
+  const ofTable = known.getOrInsertComputed(table, () => new Map<number, Terms>());
   let terms = ofTable.get(index.id);
   if (terms === undefined) {
     const { where, columns } = index;
@@ -74,12 +73,11 @@ const predicates = new WeakMap<ScanRel['columns'], Map<BoundOverRow, Scalar>>();
 export function predicateOf(scan: ScanRel, index: IndexDescriptor): Scalar | undefined {
   const condition = index.where === undefined ? undefined : termsOf(scan.table, index).condition;
   if (condition === undefined) return undefined;
-  let ofScan = predicates.get(scan.columns);
-  if (ofScan === undefined)
-    predicates.set(scan.columns, (ofScan = new Map<BoundOverRow, Scalar>()));
-  let predicate = ofScan.get(condition);
-  if (predicate === undefined) ofScan.set(condition, (predicate = within(scan, condition)));
-  return predicate;
+  const ofScan = predicates.getOrInsertComputed(
+    scan.columns,
+    () => new Map<BoundOverRow, Scalar>(),
+  );
+  return ofScan.getOrInsertComputed(condition, () => within(scan, condition));
 }
 
 /** A scan extended with virtual columns, and the index redefined as a plain index over them. */

@@ -284,8 +284,7 @@ function estimatePredicates(
   return ties
     .map(({ condition, leaves: used }) => {
       const nodes = [...used].sort((a, b) => a - b);
-      const group = groups.get(nodes.join()) ?? [];
-      groups.set(nodes.join(), group);
+      const group = groups.getOrInsert(nodes.join(), []);
       return { condition, nodes, group, isFirst: group.push(condition) === 1 };
     })
     .map(({ condition, nodes, group, isFirst }) => {

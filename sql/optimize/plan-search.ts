@@ -90,8 +90,7 @@ export class Search implements JoinContext {
     const columns = new Set<ColumnId>();
     for (const id of wanted) if (own.has(id)) columns.add(id);
     this.#answers ??= new Map();
-    let answers = this.#answers.get(rel);
-    if (answers === undefined) this.#answers.set(rel, (answers = []));
+    const answers = this.#answers.getOrInsert(rel, []);
     const known = answers.find(
       (each) =>
         each.goal === goal && areSameKeys(each.keys, keys) && areSame(each.columns, columns),

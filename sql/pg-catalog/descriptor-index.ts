@@ -37,14 +37,11 @@ export class DescriptorIndex<K, V> {
   with(changes: readonly DescriptorChange[]): DescriptorIndex<K, V> {
     const replaced = new Set(changes.map(({ before }) => before?.id));
     const lists = new Map<K, Entry<V>[]>();
-    const listOf = (key: K): Entry<V>[] => {
-      let list = lists.get(key);
-      if (list === undefined) {
-        list = this.#entries.get(key)?.filter(({ id }) => !replaced.has(id)) ?? [];
-        lists.set(key, list);
-      }
-      return list;
-    };
+    const listOf = (key: K): Entry<V>[] =>
+      lists.getOrInsertComputed(
+        key,
+        () => this.#entries.get(key)?.filter(({ id }) => !replaced.has(id)) ?? [],
+      );
     for (const { before, after } of changes) {
       if (before !== undefined) for (const [key] of this.#entriesOf(before)) listOf(key);
       if (after === undefined) continue;

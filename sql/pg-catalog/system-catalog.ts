@@ -191,11 +191,9 @@ export class SystemTables {
   of(id: number, schema: SchemaSnapshot): SystemTableRows {
     const found = schema.relation(id);
     assert(found?.kind === 'table' && isSystemRelation(found), 'the table is not a system table');
-    let table = this.#tables.get(found);
-    if (table === undefined) {
-      table = new SystemTableRows(found, this.#work, this.#counters);
-      this.#tables.set(found, table);
-    }
-    return table;
+    return this.#tables.getOrInsertComputed(
+      found,
+      () => new SystemTableRows(found, this.#work, this.#counters),
+    );
   }
 }

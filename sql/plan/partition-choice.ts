@@ -161,7 +161,7 @@ function usesOf(ctx: BindContext, root: Rel): ReadonlyMap<Member, readonly Table
     if (use.kind === 'scan' && use.asOf !== undefined) return new Map();
     if ((use.kind !== 'scan' && use.kind !== 'insert') || use.tree === undefined) continue;
     if (isPartitioned(use.table) && !isPartition(use.table) && !isTemporary(use.table))
-      uses.set(use.tree, [...(uses.get(use.tree) ?? []), use]);
+      uses.getOrInsert(use.tree, []).push(use);
   }
   const isPlain =
     uses.size > 0 &&

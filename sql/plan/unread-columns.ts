@@ -27,8 +27,7 @@ export function unreadColumns(rel: Rel, outputs: readonly ColumnId[]): IsUnread 
   const used = new Set(outputs);
   /** The columns that are copies of others. */
   const sources = new Map<ColumnId, ColumnId[]>();
-  const copy = (id: ColumnId, of: ColumnId): void =>
-    void sources.set(id, [...(sources.get(id) ?? []), of]);
+  const copy = (id: ColumnId, of: ColumnId): void => void sources.getOrInsert(id, []).push(of);
   const useAll = (columns: readonly RelColumn[]): void => columns.forEach(({ id }) => used.add(id));
   const scanned = new Set<ColumnId>();
   for (const part of relsIn(rel)) {

@@ -125,11 +125,7 @@ export class Alphabet {
 
   /** Registers a set and returns its number. All sets must be added before the first call of `letterOf`. */
   add(set: CharSet): number {
-    const known = this.#numbers.get(set.key);
-    if (known !== undefined) return known;
-    const number = this.#sets.push(set) - 1;
-    this.#numbers.set(set.key, number);
-    return number;
+    return this.#numbers.getOrInsertComputed(set.key, () => this.#sets.push(set) - 1);
   }
 
   letterOf(code: number): number {

@@ -101,9 +101,7 @@ export function compileProgram(
     for (const parts of branches) {
       const part = parts[depth];
       const key = part?.kind === 'set' && depth < SHARED_DEPTH_MAX.value ? part.set.key : parts;
-      const group = groups.get(key);
-      if (group === undefined) groups.set(key, [parts]);
-      else group.push(parts);
+      groups.getOrInsert(key, []).push(parts);
     }
     const entries = Array.from(groups.values(), (group) => {
       const parts = must(group[0]);

@@ -37,8 +37,7 @@ export class RowTranslator {
     for (const { after } of tables) {
       const root = rootOf(after);
       if (root === undefined || isPartitioned(after)) continue;
-      if (!this.#leaves.has(root)) this.#leaves.set(root, []);
-      this.#leaves.get(root)?.push(after);
+      this.#leaves.getOrInsert(root, []).push(after);
     }
   }
 

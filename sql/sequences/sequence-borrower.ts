@@ -69,15 +69,14 @@ export class SequenceBorrower {
   /** Borrows the sequences that this node lacks, without waiting. The caller must call `release` once. */
   borrow(sequences: readonly WantedSequence[]): void {
     const demands = sequences.map((sequence) => {
-      const demand = this.#demands.get(sequence.key) ?? {
+      const demand = this.#demands.getOrInsertComputed(sequence.key, () => ({
         sequence,
         blocks: 0,
         loan: undefined,
         hasExpired: false,
-      };
+      }));
       demand.sequence = sequence;
       demand.blocks++;
-      this.#demands.set(sequence.key, demand);
       return demand;
     });
     this.#request(demands);
@@ -222,7 +221,5 @@ export class SequenceBorrower {
 }
 
 function byLender(loans: readonly Loan[]): Map<NodeId, Loan[]> {
-  const groups = new Map<NodeId, Loan[]>();
-  for (const loan of loans) groups.set(loan.lender, [...(groups.get(loan.lender) ?? []), loan]);
-  return groups;
+  return Map.groupBy(loans, ({ lender }) => lender);
 }

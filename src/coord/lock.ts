@@ -115,8 +115,7 @@ function takeTurn(
   pool: Pool,
   name: string,
 ): { previous: Turn | undefined; onJoined: () => void; onFinished: () => void } {
-  const turns = lastTurns.get(pool) ?? new Map<string, Turn>();
-  lastTurns.set(pool, turns);
+  const turns = lastTurns.getOrInsertComputed(pool, () => new Map<string, Turn>());
   const previous = turns.get(name);
   const { promise: joined, resolve: onJoined }: PromiseWithResolvers<void> =
     Promise.withResolvers();

@@ -37,9 +37,7 @@ export class SilenceMonitor {
   #timer: NodeJS.Timeout | undefined;
 
   static of(pool: Pool): SilenceMonitor {
-    const monitor = monitors.get(pool) ?? new SilenceMonitor(pool);
-    monitors.set(pool, monitor);
-    return monitor;
+    return monitors.getOrInsertComputed(pool, () => new SilenceMonitor(pool));
   }
 
   private constructor(pool: Pool) {

@@ -92,8 +92,7 @@ export async function listChains(archive: Archive, only?: string): Promise<Chain
     }
     const { chain, kind, ts, number, isReceipt } = parsed;
     archive.reserve?.(kind === 'segment' ? SEGMENT_BYTES : MANIFEST_BYTES);
-    const listing = listings.get(chain) ?? emptyListing(chain);
-    listings.set(chain, listing);
+    const listing = listings.getOrInsertComputed(chain, () => emptyListing(chain));
     if (kind === 'expired') listing.base = maxTimestamp(listing.base, ts);
     else if (kind === 'full' && isReceipt) listing.fullReceipts.push(ts);
     else if (kind === 'full' && sizeBytes > 0) listing.fulls.push({ name, sizeBytes, ts });

@@ -171,8 +171,7 @@ export class ManifestReader {
 
   async #unwrap(recorded: NonNullable<Header['key']>): Promise<Uint8Array> {
     const name = this.#keyName ?? recorded.name;
-    const loading = this.#keys.get(name) ?? this.#archive.ports.key(name);
-    this.#keys.set(name, loading);
+    const loading = this.#keys.getOrInsertComputed(name, () => this.#archive.ports.key(name));
     const dataKey = unwrapKey(await loading, recorded.wrapped);
     if (dataKey !== undefined) return dataKey;
     throw new BackupError(

@@ -28,9 +28,7 @@ export class ProbeLog {
   }
 
   wasUnready(node: number, atMs: number): void {
-    const times = this.#unreadyMs.get(node) ?? [];
-    times.push(atMs);
-    this.#unreadyMs.set(node, times);
+    this.#unreadyMs.getOrInsert(node, []).push(atMs);
   }
 
   /** Forgets all results, so that a long run needs no more memory than one round. */

@@ -71,8 +71,7 @@ export class Probes {
   }
 
   async #write(route: Route, pool: ProbePool): Promise<void> {
-    const waiting = this.#waiting.get(route) ?? [];
-    this.#waiting.set(route, waiting);
+    const waiting = this.#waiting.getOrInsert(route, []);
     if (this.#tick - (waiting.at(-1)?.tick ?? -Infinity) < OVERLAP_INTERVALS) return;
     const client = pool.take();
     if (client === undefined) return;

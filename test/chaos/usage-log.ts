@@ -18,7 +18,7 @@ export class UsageLog {
 
   /** Usage with a stated limit may take the whole run to reach it, so it is judged by that limit instead. */
   add(name: string, kib: number, limitKib?: number): void {
-    this.#kib.set(name, [...(this.#kib.get(name) ?? []), kib]);
+    this.#kib.getOrInsert(name, []).push(kib);
     if (limitKib !== undefined) this.#limitsKib.set(name, limitKib);
   }
 

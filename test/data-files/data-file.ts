@@ -30,7 +30,7 @@ export async function rowsOf<Row extends object>(client: Client, sql: string): P
 /** Groups the values by key, in the order of their first occurrence. */
 export function grouped<Value>(pairs: Iterable<readonly [string, Value]>): Record<string, Value[]> {
   const groups = new Map<string, Value[]>();
-  for (const [key, value] of pairs) groups.set(key, [...(groups.get(key) ?? []), value]);
+  for (const [key, value] of pairs) groups.getOrInsert(key, []).push(value);
   return Object.fromEntries(groups);
 }
 

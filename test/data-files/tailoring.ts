@@ -171,14 +171,13 @@ export class Tailoring {
   #descend(levels: Weight[], bases: readonly number[]): Weight[] {
     for (const base of bases) {
       const known = levels.at(-1)?.below ?? this.#primaries;
-      const weight: Weight = known.get(base) ?? {
+      const weight: Weight = known.getOrInsertComputed(base, () => ({
         base,
         line: [],
         below: new Map(),
         isInserted: false,
-      };
+      }));
       if (weight.line.length === 0) weight.line.push(weight);
-      known.set(base, weight);
       levels.push(weight);
     }
     return levels;

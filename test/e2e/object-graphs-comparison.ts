@@ -261,8 +261,7 @@ export class GraphComparison {
 /** Lists the classes of differences, the most frequent first. The first `examples` have their shortest script. */
 export function summarize(differences: readonly Difference[], examples: number): string {
   const groups = new Map<string, string[]>();
-  for (const { title, script } of differences)
-    groups.set(title, [...(groups.get(title) ?? []), script]);
+  for (const { title, script } of differences) groups.getOrInsert(title, []).push(script);
   return [...groups]
     .sort(([, a], [, b]) => b.length - a.length)
     .map(([title, scripts], rank) => {

@@ -54,7 +54,7 @@ const sameFlags = [
 const failedSeeds = new Map<string, number[]>();
 
 function fail(seed: number, kinds: readonly string[], report: string): void {
-  for (const kind of kinds) failedSeeds.set(kind, [...(failedSeeds.get(kind) ?? []), seed]);
+  for (const kind of kinds) failedSeeds.getOrInsert(kind, []).push(seed);
   console.log(
     `seed ${seed}: FAILED: ${report}\n\nagain: npm run progress -- --seed ${seed}${sameFlags}\n`,
   );

@@ -102,9 +102,7 @@ export class EtcdSetting {
 
   /** Returns the services of a node, and starts them on first use. */
   at(id: number): EtcdServices {
-    const api = this.#apis.get(id) ?? this.serve(id, 'quorate');
-    this.#apis.set(id, api);
-    return api;
+    return this.#apis.getOrInsertComputed(id, () => this.serve(id, 'quorate'));
   }
 
   serve(id: number, database: string, budget?: NodeMemory): EtcdServices {

@@ -494,9 +494,7 @@ export class LocalKv implements KvClient, LocalStore {
       else versions.push({ ts, value });
     }
     for (const fence of fences) {
-      const history = this.#fences.get(fence.tableId);
-      if (history === undefined) this.#fences.set(fence.tableId, [{ ...fence, ts }]);
-      else history.push({ ...fence, ts });
+      this.#fences.getOrInsert(fence.tableId, []).push({ ...fence, ts });
     }
     return ts;
   }

@@ -257,11 +257,11 @@ export class TxnTrace {
 
   #lookAtLogs(): void {
     for (const { id, raft, state } of this.#leading()) {
-      let log = this.#logs.get(state.rangeId);
-      if (log === undefined) {
-        log = { appliedIndex: state.appliedIndex, term: 0, open: new Map() };
-        this.#logs.set(state.rangeId, log);
-      }
+      const log = this.#logs.getOrInsertComputed(state.rangeId, () => ({
+        appliedIndex: state.appliedIndex,
+        term: 0,
+        open: new Map(),
+      }));
       const range = this.#nameOf(state.rangeId);
       for (const { index, term, data } of raft.entriesAfter(log.appliedIndex)) {
         if (log.open.get(index)?.term === term) continue;

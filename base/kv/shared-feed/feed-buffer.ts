@@ -71,8 +71,7 @@ export class FeedBuffer<C extends KeyedChange> {
   add(waiter: Waiter): void {
     const { span, place } = waiter;
     const groups = place.isOneKey ? this.#byKey : this.#bySpan;
-    let group = groups.get(place.name);
-    if (group === undefined) groups.set(place.name, (group = { span, waiters: new Set() }));
+    const group = groups.getOrInsertComputed(place.name, () => ({ span, waiters: new Set() }));
     group.waiters.add(waiter);
     if (waiter.wakeTs < TS_MAX) this.#byTime.add(waiter);
   }

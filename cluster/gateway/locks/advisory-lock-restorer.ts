@@ -29,7 +29,7 @@ export class AdvisoryLockRestorer {
   }
 
   add(lock: HeldLock): void {
-    if (!this.#locks.has(lock)) this.#locks.set(lock, this.#period);
+    this.#locks.getOrInsert(lock, this.#period);
     this.#scheduleCheck();
   }
 

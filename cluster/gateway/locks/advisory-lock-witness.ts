@@ -162,11 +162,10 @@ export class AdvisoryLockWitness {
   }
 
   #entryOf({ registrations }: Memory, registration: TxnId): Witnessed {
-    let entry = registrations.get(registration);
-    if (entry === undefined) {
-      entry = { token: this.#services.ids.next(), locks: new AnnouncedLocks(), isComplete: false };
-      registrations.set(registration, entry);
-    }
-    return entry;
+    return registrations.getOrInsertComputed(registration, () => ({
+      token: this.#services.ids.next(),
+      locks: new AnnouncedLocks(),
+      isComplete: false,
+    }));
   }
 }

@@ -85,12 +85,12 @@ export class Plan {
   }
 
   usageOf(id: NodeId): NodeUsage {
-    let usage = this.#usage.get(id);
-    if (usage === undefined) {
-      usage = { weight: 0, leaders: 0, load: 0, arrivals: 0 };
-      this.#usage.set(id, usage);
-    }
-    return usage;
+    return this.#usage.getOrInsertComputed(id, () => ({
+      weight: 0,
+      leaders: 0,
+      load: 0,
+      arrivals: 0,
+    }));
   }
 
   /**

@@ -97,8 +97,7 @@ function lookupBodyOf(routine: RoutineDescriptor): LookupBody | undefined {
     const result = onlyStatement(routine);
     return result && { result };
   }
-  if (!bodies.has(routine)) bodies.set(routine, plpgsqlLookupOf(routine));
-  return bodies.get(routine);
+  return bodies.getOrInsertComputed(routine, () => plpgsqlLookupOf(routine));
 }
 
 function plpgsqlLookupOf(routine: RoutineDescriptor): LookupBody | undefined {

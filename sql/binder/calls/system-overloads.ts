@@ -31,7 +31,7 @@ export function systemOverloads(name: string): readonly Overload[] {
   if (builtIn === undefined) {
     builtIn = new Map();
     for (const each of [...functionSignatures(), ...aggregateSignatures(), ...windowSignatures()]) {
-      builtIn.set(each.name, [...(builtIn.get(each.name) ?? []), each]);
+      builtIn.getOrInsert(each.name, []).push(each);
     }
   }
   const { binary, unary } = operatorTable();
@@ -96,11 +96,8 @@ function decideOnce(
   home: string,
 ): boolean {
   const { ctx } = binder;
-  const known = decisions.get(ctx) ?? new Map<object, boolean>();
-  decisions.set(ctx, known);
-  const decision = known.get(node) ?? decide(binder, call(), home);
-  known.set(node, decision);
-  return decision;
+  const known = decisions.getOrInsertComputed(ctx, () => new Map<object, boolean>());
+  return known.getOrInsertComputed(node, () => decide(binder, call(), home));
 }
 
 interface Candidate extends Overload {

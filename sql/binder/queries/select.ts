@@ -517,9 +517,7 @@ class SelectBinder {
     const asKey = (expr: Scalar): Scalar => {
       if (!isVolatileOrWaits(expr)) return expr;
       if (isImplicitCollate(expr)) return { ...expr, operand: asKey(expr.operand) };
-      const column = ofKeys.get(writtenKey(expr)) ?? computed(expr);
-      ofKeys.set(writtenKey(expr), column);
-      return column;
+      return ofKeys.getOrInsertComputed(writtenKey(expr), () => computed(expr));
     };
     const sortKeys = keys.map((key) => ({ ...key, expr: asKey(key.expr) }));
     const on = distinctOn.map(asKey);

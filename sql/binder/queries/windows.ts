@@ -111,7 +111,7 @@ export class WindowCollector implements WindowCalls {
     let column = isShared ? this.#columns.get(key) : undefined;
     if (column === undefined) {
       column = ctx.newColumn(parts.fn.name, withCollationOf(ctx, parts.fn.resultType, parts.args));
-      if (!this.#columns.has(key)) this.#columns.set(key, column);
+      this.#columns.getOrInsert(key, column);
       written.calls.push({ ...parts, column });
     }
     this.#places.push({ id: column.id, position });
@@ -324,8 +324,10 @@ export class BoundWindows {
     // Windows share their keys, but each volatile argument is evaluated on its own.
     const below = (expr: Scalar, isKey = false): Scalar => {
       const key = isKey || !isVolatile(expr) ? writtenKey(expr) : made.size;
-      const item = made.get(key) ?? { column: ctx.newColumn('value', expr.type), expr };
-      made.set(key, item);
+      const item = made.getOrInsertComputed(key, () => ({
+        column: ctx.newColumn('value', expr.type),
+        expr,
+      }));
       return columnScalar(item.column);
     };
     const keys = (list: readonly SortKeyRel[]): SortKeyRel[] =>
@@ -375,7 +377,7 @@ function inEvaluationOrder(
   const inOrder = windows.flatMap(({ partitionBy, orderBy }) => [...orderBy, ...partitionBy]);
   for (const first of [...ranked, ...inOrder]) {
     const key = writtenKey(first.expr);
-    if (!ranks.has(key)) ranks.set(key, { rank: ranks.size, first });
+    ranks.getOrInsert(key, { rank: ranks.size, first });
   }
   const sorted = windows.map((window) => ({
     window,
@@ -394,7 +396,7 @@ function inEvaluationOrder(
   const groups = new Map<string, BoundWindow[]>();
   for (const { window, keys, split } of sorted) {
     const key = `${split} ${keys.join()} ${window.orderBy.length}`;
-    groups.set(key, [...(groups.get(key) ?? []), window]);
+    groups.getOrInsert(key, []).push(window);
   }
   return [...groups.values()];
 }

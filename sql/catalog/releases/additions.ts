@@ -50,13 +50,12 @@ export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();
   for (const [since, release] of [[8, RELEASE_8]] as const) {
     for (const [registry, listed] of Object.entries(release) as [Registry, Names | Fields][]) {
-      const byName = all.get(registry) ?? new Map<string, Addition>();
+      const byName = all.getOrInsertComputed(registry, () => new Map<string, Addition>());
       const entries =
         typeof listed === 'string'
           ? listed.split(/\s+/).map((name) => [name, `${registry} ${name}`] as const)
           : Object.entries(listed);
       for (const [name, what] of entries) byName.set(name, { what, since });
-      all.set(registry, byName);
     }
   }
   return all;

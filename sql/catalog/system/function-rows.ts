@@ -71,9 +71,7 @@ export function functionsCalled(name: string): readonly NamedFunction[] {
   if (byName === undefined) {
     byName = new Map();
     for (const each of allFunctions()) {
-      const others = byName.get(each.name);
-      if (others === undefined) byName.set(each.name, [each]);
-      else others.push(each);
+      byName.getOrInsert(each.name, []).push(each);
     }
   }
   return byName.get(name) ?? [];

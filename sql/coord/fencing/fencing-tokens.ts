@@ -53,9 +53,7 @@ export class FencingTokens {
   accept(token: AcceptedToken): void {
     requireRoom(this.#accepted.length);
     this.#accepted.push(token);
-    const ofLock = this.#acceptedByLock.get(token.lock);
-    if (ofLock === undefined) this.#acceptedByLock.set(token.lock, [token]);
-    else ofLock.push(token);
+    this.#acceptedByLock.getOrInsert(token.lock, []).push(token);
   }
 
   /** Returns the token if it was accepted, and the transaction cannot have deleted its row since. */

@@ -28,8 +28,7 @@ export class LockHolders {
 
   /** Follows a lock until the returned function is called. Call this before reading the holder, to miss no grant. */
   follow(name: string): () => void {
-    const wanted = this.#wanted.get(name) ?? { calls: 0, newest: undefined };
-    this.#wanted.set(name, wanted);
+    const wanted = this.#wanted.getOrInsertComputed(name, () => ({ calls: 0, newest: undefined }));
     wanted.calls++;
     return () => {
       if (--wanted.calls === 0) this.#wanted.delete(name);

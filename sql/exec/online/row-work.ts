@@ -202,8 +202,10 @@ export class RowWork extends TableRewrite {
   }
 
   #workOn(table: TableDescriptor): TableWork {
-    const work = this.tables.get(table.id) ?? { source: table, steps: [], filled: new Set() };
-    this.tables.set(table.id, work);
-    return work;
+    return this.tables.getOrInsertComputed(table.id, () => ({
+      source: table,
+      steps: [],
+      filled: new Set(),
+    }));
   }
 }

@@ -70,7 +70,7 @@ const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg(_unique)?(_st
 const ENTRIES = new Map<string, AggregateEntry[]>();
 
 function register(entry: AggregateEntry): void {
-  ENTRIES.set(entry.name, [...(ENTRIES.get(entry.name) ?? []), entry]);
+  ENTRIES.getOrInsert(entry.name, []).push(entry);
 }
 
 const define: typeof aggregate = (...declaration) => {

@@ -71,7 +71,7 @@ const PATTERNS = [
 const BY_FIRST_LETTER = new Map<string, string[]>();
 for (const pattern of [...PATTERNS, ...PATTERNS.map((each) => each.toLowerCase())]) {
   const letter = pattern.charAt(0);
-  BY_FIRST_LETTER.set(letter, [...(BY_FIRST_LETTER.get(letter) ?? []), pattern]);
+  BY_FIRST_LETTER.getOrInsert(letter, []).push(pattern);
 }
 
 /** The numeric patterns. When parsing, a number directly before one of these is read with a fixed width. */

@@ -104,9 +104,7 @@ const BINARY = new Map<string, InfixOperator[]>();
 const UNARY = new Map<string, PrefixOperator[]>();
 
 function register<T extends { readonly symbol: string }>(table: Map<string, T[]>, operator: T): T {
-  const overloads = table.get(operator.symbol) ?? [];
-  overloads.push(operator);
-  table.set(operator.symbol, overloads);
+  table.getOrInsert(operator.symbol, []).push(operator);
   return operator;
 }
 

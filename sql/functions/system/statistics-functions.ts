@@ -21,11 +21,10 @@ const SCAN_SET = 'pg_stat_get_scans';
 const indexes = new WeakMap<readonly ArrayValue[], ReadonlyMap<Datum | undefined, ArrayValue>>();
 
 function rowOf(rows: readonly ArrayValue[], table: number): ArrayValue | undefined {
-  let index = indexes.get(rows);
-  if (index === undefined) {
-    index = new Map(rows.map((row) => [row.elements[0], row]));
-    indexes.set(rows, index);
-  }
+  const index = indexes.getOrInsertComputed(
+    rows,
+    () => new Map(rows.map((row) => [row.elements[0], row])),
+  );
   return index.get(table);
 }
 

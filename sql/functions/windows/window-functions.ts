@@ -75,9 +75,13 @@ function defineStateful<const A extends readonly DeclaredType[], R extends Decla
   reach: Reach,
   start: () => (view: ViewOf<A>) => ResultOf<R>,
 ): void {
-  const entries = ENTRIES.get(name) ?? [];
-  entries.push({ name, argTypes, resultType, reach, start: start as WindowEntry['start'] });
-  ENTRIES.set(name, entries);
+  ENTRIES.getOrInsert(name, []).push({
+    name,
+    argTypes,
+    resultType,
+    reach,
+    start: start as WindowEntry['start'],
+  });
 }
 
 function define<const A extends readonly DeclaredType[], R extends DeclaredType>(

@@ -24,7 +24,7 @@ export function noteRepublished(
   id: number,
   before: Descriptor | undefined,
 ): void {
-  if (!republished.has(id)) republished.set(id, before);
+  republished.getOrInsert(id, before);
 }
 
 export function* updateWriteRefusals(editor: SchemaEditor): Steps<void> {

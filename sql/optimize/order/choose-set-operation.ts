@@ -64,11 +64,11 @@ const distincts = new WeakMap<SetRel, DistinctRel>();
 
 /** Returns a UNION as a DISTINCT over a UNION ALL. */
 export function asDistinct(rel: SetRel): DistinctRel {
-  const known = distincts.get(rel);
-  if (known !== undefined) return known;
-  const made: DistinctRel = { kind: 'distinct', input: { ...rel, isAll: true }, on: undefined };
-  distincts.set(rel, made);
-  return made;
+  return distincts.getOrInsertComputed(rel, () => ({
+    kind: 'distinct',
+    input: { ...rel, isAll: true },
+    on: undefined,
+  }));
 }
 
 /** Returns true if the branches must compute an output column. Only UNION ALL does not compare whole rows. */

@@ -45,12 +45,9 @@ const defaults = new WeakMap<Defaulted, string>();
  * `'-1'::integer`.
  */
 export function deparseDefault(column: Defaulted): string {
-  let shown = defaults.get(column);
-  if (shown === undefined) {
-    shown = deparseDefaultSql(column.defaultSql ?? column.generatedSql ?? 'NULL', column.type);
-    defaults.set(column, shown);
-  }
-  return shown;
+  return defaults.getOrInsertComputed(column, () =>
+    deparseDefaultSql(column.defaultSql ?? column.generatedSql ?? 'NULL', column.type),
+  );
 }
 
 export function deparseDefaultSql(sql: string, type: SqlType): string {

@@ -215,7 +215,7 @@ export class RoutineLookups implements RoutineHooks {
         ...this.#schema.routinesNamed(home, name).map(nameOfUserFunction),
       ]) {
         const key = each.argTypes.join();
-        if (!found.has(key)) found.set(key, each);
+        found.getOrInsert(key, each);
       }
     }
     return [...found.values()];

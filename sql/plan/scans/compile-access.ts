@@ -110,10 +110,8 @@ function compileUnion(
 ): CompiledAccess {
   // Branches can share a value. If it is a subquery, it must be planned and run only once.
   const known = new Map<Scalar, Compiled>();
-  const compile = (value: Scalar): Compiled => {
-    if (!known.has(value)) known.set(value, target.compile(value));
-    return must(known.get(value));
-  };
+  const compile = (value: Scalar): Compiled =>
+    known.getOrInsertComputed(value, () => target.compile(value));
   const shared = { ...target, compile };
   const parts = branches.map((branch) => compileRange(branch, isPoint, shared));
   const atOnce = (frame: ScalarFrame): Access => {

@@ -78,7 +78,7 @@ function compileIn(
     const byHash = new Map<number, Buffer[]>();
     for (const item of values.map((value) => Buffer.from(value))) {
       const hash = hashBytes(item, 0, item.length);
-      byHash.set(hash, [...(byHash.get(hash) ?? []), item]);
+      byHash.getOrInsert(hash, []).push(item);
     }
     return (texts) => (row) => {
       const { bytes, starts } = texts;

@@ -189,8 +189,7 @@ export class SubscriptionScheduler {
     const { node } = claim;
     if (node === kv.nodeId) return 0;
     if (!isLeader) return undefined;
-    if (!answers.has(node)) answers.set(node, this.reportsOf(node));
-    const reports = await answers.get(node);
+    const reports = await answers.getOrInsertComputed(node, () => this.reportsOf(node));
     if (reports !== undefined)
       return reports.some((each) => each.oid === oid) ? undefined : VACANT_MS;
     return kv.nodes().some(({ nodeId, isUp }) => nodeId === node && isUp) ? SILENT_MS : VACANT_MS;

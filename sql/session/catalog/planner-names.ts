@@ -76,12 +76,10 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 
   at(asOf: number): StatementNames {
-    let names = this.#namesByAsOf.get(asOf);
-    if (names === undefined) {
-      names = new StatementNames(this.#ctx, this.#historicalCatalogs, asOf);
-      this.#namesByAsOf.set(asOf, names);
-    }
-    return names;
+    return this.#namesByAsOf.getOrInsertComputed(
+      asOf,
+      () => new StatementNames(this.#ctx, this.#historicalCatalogs, asOf),
+    );
   }
 
   present(): StatementNames {
@@ -379,7 +377,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
       const parent = yield* byId(parentId);
       if (parent?.kind !== 'table') continue;
       for (const [id, table] of yield* readDescendants(parent, byId)) {
-        if (!this.#found.has(String(id))) this.#found.set(String(id), table);
+        this.#found.getOrInsert(String(id), table);
       }
     }
   }

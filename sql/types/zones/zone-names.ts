@@ -74,9 +74,7 @@ function readAbbreviations(line: string): KnownZone['abbreviations'] {
   const byOffset = new Map<number, [number, string][]>();
   for (const [, text = '', minutes, since] of line.matchAll(/(\S+):([-.\d]+)(?:@(\d+))?/g)) {
     const offset = Number(minutes) * 60;
-    const known = byOffset.get(offset) ?? [];
-    known.push([since === undefined ? -Infinity : Number(since), text]);
-    byOffset.set(offset, known);
+    byOffset.getOrInsert(offset, []).push([since === undefined ? -Infinity : Number(since), text]);
   }
   return byOffset;
 }

@@ -98,12 +98,14 @@ function keyOf(
   key: string,
   committed: ReadonlySet<Transaction>,
 ): KeyHistory {
-  let history = keys.get(key);
-  if (history === undefined) {
-    history = { key, kind: undefined, writes: new Map(), lists: [], registers: [], committed };
-    keys.set(key, history);
-  }
-  return history;
+  return keys.getOrInsertComputed(key, () => ({
+    key,
+    kind: undefined,
+    writes: new Map(),
+    lists: [],
+    registers: [],
+    committed,
+  }));
 }
 
 function expectKind(history: KeyHistory, kind: 'list' | 'register'): void {
@@ -358,9 +360,8 @@ function addRegister(graph: DependencyGraph, history: KeyHistory, findings: Find
   );
   const readersOf = new Map<Scalar | null, Transaction[]>();
   for (const { txn, value } of registers) {
-    const readers = readersOf.get(value) ?? [];
+    const readers = readersOf.getOrInsert(value, []);
     readers.push(txn);
-    readersOf.set(value, readers);
     if (value === null) continue;
     const write = writes.get(value);
     if (write === undefined) {

@@ -121,11 +121,14 @@ function rangesOf(
   const known = new Map<number, Known>();
   const hear = (replica: ReplicaBrief): Known => {
     const { id, name, term, lastIndex } = replica;
-    let range = known.get(id);
-    if (range === undefined) {
-      range = { furthest: replica, name, leader: undefined, leaderTerm: 0, term, lastIndex };
-      known.set(id, range);
-    }
+    const range = known.getOrInsertComputed(id, () => ({
+      furthest: replica,
+      name,
+      leader: undefined,
+      leaderTerm: 0,
+      term,
+      lastIndex,
+    }));
     if (replica.commitIndex > range.furthest.commitIndex) range.furthest = replica;
     range.name ??= name;
     range.term = Math.max(range.term, term);
@@ -162,9 +165,8 @@ function detailOf({ id, name, voters }: RangeBrief, parts: readonly NodeReport[]
 }
 
 function transactionsOf(parts: readonly NodeReport[]): readonly TxnDetail[] {
-  const byId = new Map<string, NodeReport['transactions'][number][]>();
   const all = parts.flatMap((part) => part.transactions).sort((a, b) => a.begunAt - b.begunAt);
-  for (const each of all) byId.set(each.id, [...(byId.get(each.id) ?? []), each]);
+  const byId = Map.groupBy(all, ({ id }) => id);
   return [...byId].slice(0, TXNS_MAX).map(([id, reports]) => ({
     id,
     gateway: reports[0]?.gateway,

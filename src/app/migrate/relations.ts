@@ -58,9 +58,7 @@ export async function listTables(server: Queries, excluded: readonly string[]): 
   );
   const columns = new Map<string, Column[]>();
   for (const { attrelid, attname, type, is_key: isKey } of rows) {
-    const list = columns.get(attrelid) ?? [];
-    list.push({ name: attname, type, isKey: isKey === 't' });
-    columns.set(attrelid, list);
+    columns.getOrInsert(attrelid, []).push({ name: attname, type, isKey: isKey === 't' });
   }
   const isExcluded = new Set(excluded);
   return (await listRelations(server, "relkind = 'r'"))

@@ -72,9 +72,7 @@ export class ReplicaChecker {
       const { rangeId, state } = group;
       if (group.data.isBroken || group.data.isInstalling || group.applier.isApplying) continue;
       const key = `${rangeId}/${state.appliedIndex}`;
-      const replicas = even.get(key);
-      if (replicas === undefined) even.set(key, [[machine, group]]);
-      else replicas.push([machine, group]);
+      even.getOrInsert(key, []).push([machine, group]);
     }
     for (const replicas of even.values()) if (replicas.length > 1) this.#compare(replicas);
   }

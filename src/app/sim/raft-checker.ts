@@ -58,18 +58,13 @@ export class RaftChecker {
   }
 
   #logsOf(range: RangeId): RangeLogs {
-    let logs = this.#ranges.get(range);
-    if (logs === undefined) {
-      logs = {
-        entries: new Map(),
-        committed: new Map(),
-        leaders: new Map(),
-        looked: new Map(),
-        highestCommitted: 0,
-      };
-      this.#ranges.set(range, logs);
-    }
-    return logs;
+    return this.#ranges.getOrInsertComputed(range, () => ({
+      entries: new Map(),
+      committed: new Map(),
+      leaders: new Map(),
+      looked: new Map(),
+      highestCommitted: 0,
+    }));
   }
 }
 

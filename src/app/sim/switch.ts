@@ -80,7 +80,7 @@ export class SimSwitch extends MemoryNetwork {
   /** Holds back all frames in the direction `from` → `to`. `heal` delivers them in order. */
   hold(from: NodeId, to: NodeId): void {
     const link = linkOf(from, to);
-    if (!this.#held.has(link)) this.#held.set(link, []);
+    this.#held.getOrInsert(link, []);
   }
 
   /** Whether no link is partitioned, clogged or held. */

@@ -74,8 +74,7 @@ export function transactionsOf(history: readonly HistoryEvent[]): Transaction[] 
     if (event.kind !== 'sent' && event.kind !== 'answered') continue;
     const { exchange } = event;
     const key = sessionKeyOf(exchange);
-    const begun = open.get(key) ?? { exchanges: [], begin: at };
-    open.set(key, begun);
+    const begun = open.getOrInsertComputed(key, () => ({ exchanges: [], begin: at }));
     if (event.kind === 'sent') begun.exchanges.push(exchange);
     else if (exchange.isLast) {
       open.delete(key);

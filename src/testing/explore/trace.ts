@@ -42,8 +42,7 @@ export function formatTrace(history: readonly HistoryEvent[]): string[] {
 function sessionNamer(): (exchange: Exchange) => string {
   const seen = new Map<string, number[]>();
   return ({ client, session }) => {
-    const sessions = seen.get(client) ?? [];
-    seen.set(client, sessions);
+    const sessions = seen.getOrInsert(client, []);
     if (!sessions.includes(session)) sessions.push(session);
     return sessions[0] === session ? client : `${client}/${sessions.indexOf(session) + 1}`;
   };

@@ -185,8 +185,7 @@ export class RaceRecorder implements TransactionObserver {
       ).trim(),
     );
     const shape = ctx.shared.statementCounts.names.ofText(text).id;
-    const facts = this.#facts.get(plan) ?? factsOf(plan.lockingRel);
-    this.#facts.set(plan, facts);
+    const facts = this.#facts.getOrInsertComputed(plan, () => factsOf(plan.lockingRel));
     // A restart or a replay runs a statement again. Its first run has then had no effect.
     const first = statement?.of === ctx.statement ? statement?.first : undefined;
     const isRerun = nested === undefined && (failed !== undefined || first?.facts === facts);

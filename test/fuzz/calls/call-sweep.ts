@@ -146,14 +146,12 @@ export class CallSweep {
   }
 
   #samplesOf(type: SqlType): readonly Sample[] {
-    const samples =
-      this.#samples.get(type.oid) ??
+    return this.#samples.getOrInsertComputed(type.oid, () =>
       samplesOf(type).map((text) => {
         const value = decodeText(type.name === 'reg' ? OID : type, text, this.#session.reading());
         const label = text.length > 50 ? `'${text.slice(0, 12)}...' (${text.length})` : `'${text}'`;
         return { label, value, isLarge: datumBytes(value) >= LARGE_BYTES };
-      });
-    this.#samples.set(type.oid, samples);
-    return samples;
+      }),
+    );
   }
 }

@@ -26,9 +26,7 @@ function findLiterals(): Map<string, string[]> {
   for (const text of STATEMENTS) {
     for (const [, literal = '', type] of text.matchAll(/'((?:[^']|'')*)'(?:::(\w+(?:\[\])?))?/g)) {
       if (type === undefined) continue;
-      const literals = found.get(type) ?? [];
-      literals.push(literal.replaceAll("''", "'"));
-      found.set(type, literals);
+      found.getOrInsert(type, []).push(literal.replaceAll("''", "'"));
     }
   }
   return found;

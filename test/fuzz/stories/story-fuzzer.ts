@@ -60,13 +60,12 @@ export class StoryFuzzer {
       else if (intended !== undefined) this.#explain('intended', intended);
       else if (step.verdict === 'different') await this.#report(steps, origin, 1);
       else {
-        const pair = this.#otherErrors.get(differenceKeyOf(step)) ?? {
+        const pair = this.#otherErrors.getOrInsertComputed(differenceKeyOf(step), () => ({
           steps: steps.slice(0, i + 1),
           origin,
           count: 0,
-        };
+        }));
         pair.count++;
-        this.#otherErrors.set(differenceKeyOf(step), pair);
       }
     }
     if (steps.some(({ verdict }) => verdict === 'different')) return undefined;

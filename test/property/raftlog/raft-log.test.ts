@@ -55,14 +55,12 @@ async function runRandom(seed: number): Promise<void> {
    */
   let models = new Map<RangeId, Model>();
   let ceiling = 0;
-  const modelOf = (range: RangeId, from = models): Model => {
-    let model = from.get(range);
-    if (model === undefined) {
-      model = { hardState: { term: 0, vote: 0 }, entries: new Map(), first: 1 };
-      from.set(range, model);
-    }
-    return model;
-  };
+  const modelOf = (range: RangeId, from = models): Model =>
+    from.getOrInsertComputed(range, () => ({
+      hardState: { term: 0, vote: 0 },
+      entries: new Map(),
+      first: 1,
+    }));
   for (let round = 0; round < 12; round++) {
     let pending: { appends: LogAppend[]; ceiling: number }[] = [];
     const next = structuredClone(models);

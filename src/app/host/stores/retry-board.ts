@@ -25,8 +25,10 @@ export class RetryBoard implements StoreRetries {
 
   /** `call` identifies the entry for `remove`. */
   post(location: string, call: object, reason: string): void {
-    const outage = this.#outages.get(location) ?? { reasons: new Map(), announcedMs: -Infinity };
-    this.#outages.set(location, outage);
+    const outage = this.#outages.getOrInsertComputed(location, () => ({
+      reasons: new Map(),
+      announcedMs: -Infinity,
+    }));
     outage.reasons.set(call, reason);
     if (performance.now() - outage.announcedMs < REMINDER_MS) return;
     outage.announcedMs = performance.now();

@@ -44,9 +44,7 @@ function grouped(findings: readonly Finding[]): Finding[][] {
   const groups = new Map<string, Finding[]>();
   for (const finding of findings) {
     const key = `${finding.text}\0${finding.advice}`;
-    const group = groups.get(key) ?? [];
-    group.push(finding);
-    groups.set(key, group);
+    groups.getOrInsert(key, []).push(finding);
   }
   return [...groups.values()];
 }

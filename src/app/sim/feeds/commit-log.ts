@@ -129,7 +129,7 @@ export class CommitLog {
   }
 
   #note(key: Key, value: Uint8Array | null, ts: Timestamp, attemptId: string): void {
-    const versions = this.#byKey.get(key) ?? [];
+    const versions = this.#byKey.getOrInsert(key, []);
     if (versions.findLast((each) => each.ts <= ts)?.ts === ts) return;
     const version = {
       key,
@@ -137,7 +137,6 @@ export class CommitLog {
       value: value === null ? undefined : Buffer.from(this.#whole(key, value)),
     };
     if (versions.length === 0) this.#sortedKeys.splice(this.#placeOf(key), 0, key);
-    this.#byKey.set(key, versions);
     insert(versions, version);
     insert(this.#inOrder, version);
     if ((this.#attemptAt.get(ts) ?? attemptId) !== attemptId)

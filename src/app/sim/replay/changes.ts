@@ -35,7 +35,7 @@ function describeRangeChanges(before: ClusterSnapshot, after: ClusterSnapshot): 
     }
     const change =
       leader === undefined ? 'There is no leader for' : `Node ${leader} is the new leader of`;
-    byChange.set(change, [...(byChange.get(change) ?? []), id]);
+    byChange.getOrInsert(change, []).push(id);
   }
   return [...byChange].map(
     ([change, ids]) => `${change} ${ids.length === 1 ? 'range' : 'ranges'} ${ids.join(', ')}.`,

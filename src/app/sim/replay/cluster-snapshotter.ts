@@ -55,9 +55,10 @@ export class ClusterSnapshotter {
 
   #reportOf({ id, node, sessions }: Machine, look: RangeSelection): NodeReport | undefined {
     if (node === undefined) return undefined;
-    const watch =
-      this.#reporters.get(node) ?? new NodeReporter(node, (range) => this.#nameOf(range, sessions));
-    this.#reporters.set(node, watch);
+    const watch = this.#reporters.getOrInsertComputed(
+      node,
+      () => new NodeReporter(node, (range) => this.#nameOf(range, sessions)),
+    );
     const part = watch.part(look);
     this.#reports.set(id, part);
     return part;

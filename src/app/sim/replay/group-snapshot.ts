@@ -103,9 +103,8 @@ export function messageBoard(messages: readonly InFlightMessage[]): StateTable {
   for (const { message, isLost } of messages) {
     const words = `${messageText(message)}${isLost ? ' (lost)' : ''}`;
     const key = `${message.from} ${words}`;
-    const line = lines.get(key) ?? { from: message.from, to: [], words };
+    const line = lines.getOrInsertComputed(key, () => ({ from: message.from, to: [], words }));
     line.to.push(message.to);
-    lines.set(key, line);
   }
   const rows = [...lines.values()].map(({ from, to, words }) => [
     `${from} → ${to.sort().join(', ')}`,

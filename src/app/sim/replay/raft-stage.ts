@@ -59,8 +59,7 @@ export class RaftStage {
 
   narrate(caption: string, mark?: ReplayStep['mark']): void {
     const messages = this.#cluster.wire.map((message) => {
-      const number = this.#numbers.get(message) ?? this.#numbers.size;
-      this.#numbers.set(message, number);
+      const number = this.#numbers.getOrInsertComputed(message, () => this.#numbers.size);
       return { message, number, isLost: this.#isLost(message) };
     });
     const { members } = this.#cluster;

@@ -48,8 +48,7 @@ export class Transcript {
 
   /** Returns a client's label, such as `Ann at node 1`. */
   labelOf(client: SimClient): string {
-    const name = this.names.get(client) ?? `client ${++this.#clientCount}`;
-    this.names.set(client, name);
+    const name = this.names.getOrInsertComputed(client, () => `client ${++this.#clientCount}`);
     return `${name} at node ${client.node}`;
   }
 

@@ -22,11 +22,9 @@ export const staleReads: Workload = oneRow(
 
 export function manyReaders(): Workload {
   const readers = new Map<SimClient, boolean>();
-  return oneRow('many-readers', 'crowd', 24, (client, { random }) => {
-    const isReader = readers.get(client) ?? random.next() < READER_SHARE;
-    readers.set(client, isReader);
-    return isReader;
-  });
+  return oneRow('many-readers', 'crowd', 24, (client, { random }) =>
+    readers.getOrInsertComputed(client, () => random.next() < READER_SHARE),
+  );
 }
 
 /** Creates a workload on the single row of `table`. */

@@ -37,9 +37,9 @@ export async function readRangeNames(client: WireClient): Promise<RangeNames | u
   if (result === undefined) return undefined;
   const byRange = new Map<number, TablePart[]>();
   for (const [database, table, id, start = null, end = null] of result.rows) {
-    const parts = byRange.get(Number(id)) ?? [];
-    parts.push({ database: database ?? '', table: table ?? '', start, end });
-    byRange.set(Number(id), parts);
+    byRange
+      .getOrInsert(Number(id), [])
+      .push({ database: database ?? '', table: table ?? '', start, end });
   }
   return { byRange, seesAll: client.parameters.get('is_superuser') === 'on' };
 }
@@ -73,10 +73,9 @@ export function tableLines(ranges: readonly ListedRange[]): string[] {
   const tables = new Map<string, { count: number; leaders: Set<number> }>();
   for (const { leader, tables: parts } of ranges) {
     for (const { table } of parts) {
-      const entry = tables.get(table) ?? { count: 0, leaders: new Set() };
+      const entry = tables.getOrInsertComputed(table, () => ({ count: 0, leaders: new Set() }));
       entry.count++;
       if (leader !== undefined) entry.leaders.add(leader);
-      tables.set(table, entry);
     }
   }
   const rows = [...tables]

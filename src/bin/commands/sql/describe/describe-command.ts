@@ -103,9 +103,7 @@ async function describeRelations(
 function byFirstValue(rows: readonly Row[]): Map<string | null | undefined, Row[]> {
   const groups = new Map<string | null | undefined, Row[]>();
   for (const [key, ...rest] of rows) {
-    const group = groups.get(key) ?? [];
-    group.push(rest);
-    groups.set(key, group);
+    groups.getOrInsert(key, []).push(rest);
   }
   return groups;
 }
