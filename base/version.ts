@@ -2,7 +2,7 @@
  * Release versions. One number names a release, its stored format and its protocol between nodes. The manual lists the
  * releases. Raise it with the first change after a release that the previous one would misread or not understand.
  */
-export const RELEASE_VERSION = 8;
+export const RELEASE_VERSION = 9;
 
 /**
  * The name of this release, wherever the product reports it. The last number counts releases that change neither the
@@ -17,7 +17,7 @@ export const PACKAGE_VERSION = `0.${RELEASE_VERSION}.0`;
 export const PREVIOUS_VERSION = RELEASE_VERSION - 1;
 
 /** The oldest release that can be in a cluster with this one. The cluster version is never below it. */
-export const OLDEST_PEER_VERSION = 7;
+export const OLDEST_PEER_VERSION = 8;
 
 /**
  * The cluster version from which each feature may be used. No member runs a release below that version. An entry is

@@ -15,6 +15,7 @@ export const COMMITS: Readonly<Record<number, string>> = {
   5: 'de3ea9ad0',
   6: 'f4040381f',
   7: 'b5bc0b4b7',
+  8: '780ca4dc4',
 };
 
 export function commitOfRelease(version: number): string {
