@@ -205,7 +205,7 @@ export function encodeConfig(config: NodeConfig): string {
 export function decodeConfig(text: string, file: string): NodeConfig {
   let value: unknown;
   try {
-    value = decodeCheckedJson(text);
+    value = decodeCheckedJson(text, { isEditable: true });
   } catch {
     throw new ConfigError(`${file} is not valid JSON`);
   }

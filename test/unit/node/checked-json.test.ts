@@ -12,7 +12,11 @@ describe('JSON with a checksum', () => {
     expect(decodeCheckedJson(encodeCheckedJson({ ...VALUE, missing: undefined }, indent))).toEqual(
       VALUE,
     );
-    expect(decodeCheckedJson(JSON.stringify(VALUE))).toEqual(VALUE);
+  });
+
+  it('accepts a missing checksum only in a file that may be edited', () => {
+    expect(decodeCheckedJson(JSON.stringify(VALUE))).toBeUndefined();
+    expect(decodeCheckedJson(JSON.stringify(VALUE), { isEditable: true })).toEqual(VALUE);
   });
 
   it('never decodes to a different value after a single bit flip', () => {
@@ -26,8 +30,7 @@ describe('JSON with a checksum', () => {
       } catch {
         // The damage was detected, or the text is no longer valid JSON.
       }
-      // If the checksum's field name is damaged, it becomes an unknown extra field, and the data is still intact.
-      if (read !== undefined) expect(read).toMatchObject(VALUE);
+      if (read !== undefined) expect(read).toEqual(VALUE);
     }
   });
 });
