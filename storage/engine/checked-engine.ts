@@ -28,6 +28,7 @@ import type {
   IterateOptions,
 } from './engine.ts';
 import { DamagedEntry, EngineError, UNREADABLE } from './engine.ts';
+import { format1Values } from './format-1-values.ts';
 import {
   mayHaveCorruptKey,
   openValue,
@@ -39,9 +40,11 @@ import {
 import type { StoredFormat } from './state-mark.ts';
 import { StateMark } from './state-mark.ts';
 
-/** Prefix of the batch marker keys. It sorts after all other keys in the engine. */
+/** Prefix of the batch marker keys. It sorts after the keys of all data. */
 const MARKS = '\xffbatch';
 const MARKS_END = '\xffbatci';
+/** This key exists once all values of format 1 have been sealed. */
+const ALL_SEALED = '\xffsealed';
 const DIGITS = 16;
 const NO_VALUE = Buffer.alloc(0);
 
@@ -117,6 +120,18 @@ export class CheckedEngine implements Engine {
     if (known === undefined)
       await this.#engine.batch([{ key: markKey(0), value: NO_VALUE }], { sync: true });
     await this.#mark.raiseToWrittenFormat();
+  }
+
+  /**
+   * Seals the values of format 1, unless that has been done. Call it after `open` and before any read, which would take
+   * them for damaged. After a crash it starts again, and skips the values that are sealed already.
+   */
+  async sealFormat1Values(onStart?: () => void): Promise<void> {
+    if (this.#engine.getSync(ALL_SEALED) !== undefined) return;
+    onStart?.();
+    for await (const values of format1Values(this.#engine))
+      await this.batch(values, { sync: true });
+    await this.batch([{ key: ALL_SEALED, value: NO_VALUE }], { sync: true });
   }
 
   close(): Promise<void> {

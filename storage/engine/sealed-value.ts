@@ -2,10 +2,6 @@
  * Stores each value with a checksum of its key and contents, so that a read can verify both (ENGINE-5).
  *
  *   0xff 0x00, CRC-32 (4 bytes), the value
- *
- * Values of format version 1 have no header, and keep that form until they are rewritten. They begin with a flag, a
- * timestamp or a varint, which is never 0xff 0x00. If only the two marker bytes of a newer value are damaged, its
- * checksum still matches, which distinguishes it from an old value.
  */
 import { crc32, crc32Text } from '../../base/checksum.ts';
 
@@ -41,11 +37,21 @@ export function poisonedValue(key: string): Buffer {
 
 /** Verifies a stored value and returns a view of its contents, or undefined if it is damaged. */
 export function openValue(key: string, stored: Buffer): Buffer | undefined {
-  if (stored.length < HEADER_BYTES) return stored;
-  const crc = crc32(stored, HEADER_BYTES, stored.length, crc32Text(key));
-  const isRight = crc === stored.readUInt32BE(2);
-  if (stored.readUInt16BE(0) === MARK) return isRight ? withoutHeader(stored) : undefined;
-  return isRight ? undefined : stored;
+  return hasChecksumOf(key, stored) && hasMark(stored) ? withoutHeader(stored) : undefined;
+}
+
+/** Returns whether the marker or the checksum shows that the value was sealed, even if it is damaged now. */
+export function hasSealTraces(key: string, stored: Buffer): boolean {
+  return hasMark(stored) || hasChecksumOf(key, stored);
+}
+
+function hasMark(stored: Buffer): boolean {
+  return stored.length >= 2 && stored.readUInt16BE(0) === MARK;
+}
+
+function hasChecksumOf(key: string, stored: Buffer): boolean {
+  if (stored.length < HEADER_BYTES) return false;
+  return crc32(stored, HEADER_BYTES, stored.length, crc32Text(key)) === stored.readUInt32BE(2);
 }
 
 /**
@@ -59,8 +65,7 @@ export function mayHaveCorruptKey(key: string, stored: Buffer): boolean {
     const at = bit >> 3;
     const changed = String.fromCharCode(key.charCodeAt(at) ^ (1 << (bit & 7)));
     const other = key.slice(0, at) + changed + key.slice(at + 1);
-    if (crc32(stored, HEADER_BYTES, stored.length, crc32Text(other)) === stored.readUInt32BE(2))
-      return true;
+    if (hasChecksumOf(other, stored)) return true;
   }
   return false;
 }

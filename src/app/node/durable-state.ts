@@ -18,7 +18,7 @@ import { segmentNumber } from '../../../storage/raftlog/segment.ts';
 import type { NodeConfig } from './config.ts';
 import { RAFT_BATCH_MAX } from './config.ts';
 import type { MemberRecord } from './member-record.ts';
-import { openRecord } from './member-record.ts';
+import { mayPredateChecksums, openRecord } from './member-record.ts';
 import type { NodePorts } from './node-ports.ts';
 
 export interface DurableState {
@@ -50,6 +50,12 @@ export async function openDurableState(
       settings.selfRepair && (opened.mvcc?.canRepair(key) ?? isRowDataKey(key)),
   });
   await engine.open();
+  const hasLog = (await disk.list()).some((name) => segmentNumber(name) !== undefined);
+  if (await mayPredateChecksums(disk, hasLog)) {
+    await engine.sealFormat1Values(() =>
+      env.log.info({}, 'storage: reading all entries once, to add checksums to those of format 1'),
+    );
+  }
   const mvcc = await MvccStore.open(env.scheduler, engine, {
     tableBytesMax: settings.memoryTableBytes,
     headCacheBytes: settings.headCacheBytes,
@@ -61,7 +67,7 @@ export async function openDurableState(
   opened.mvcc = mvcc;
   const checkpointed = await checkpointedIndexes(mvcc);
   const record = await openRecord(disk, env.random, {
-    hasLog: (await disk.list()).some((name) => segmentNumber(name) !== undefined),
+    hasLog,
     hasState: checkpointed.size > 0,
     admittedBy: ports.admission?.founders,
   });

@@ -78,6 +78,19 @@ export async function openRecord(
   return record;
 }
 
+/**
+ * Returns whether the directory may have been written in format 1, whose values have no checksums. That format had no
+ * member records, so its clusters have no founders. `quorate recover` replaces the founders with its token, which is
+ * shorter than a directory id, and leaves the age of the cluster unknown.
+ */
+export async function mayPredateChecksums(disk: Disk, hasLog: boolean): Promise<boolean> {
+  const bytes = await disk.readAll(FILE);
+  if (bytes === undefined) return hasLog;
+  const { state, founders } = decode(bytes.toString('utf8'));
+  if (state === 'blank' || state === 'founder') return false;
+  return !Object.values(founders).some((id) => id.length === 2 * NAME_BYTES);
+}
+
 export function writeRecord(disk: Disk, record: MemberRecord): Promise<void> {
   return disk.replace(FILE, Buffer.from(encodeCheckedJson(record)));
 }

@@ -38,6 +38,7 @@ import {
 import { recoveryReport } from '../../app/host/recovery/recovery-report.ts';
 import type { RecoverFlags } from '../cli/cluster-commands.ts';
 
+/** Must differ from the length of a directory id, because `mayPredateChecksums` tells them apart by that. */
 const TOKEN_CHARACTERS = 12;
 const AFTERWARDS =
   'Start the survivors once all of them are recovered. Every range has only one replica until it is replicated again, so add nodes.';

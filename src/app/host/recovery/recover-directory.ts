@@ -42,7 +42,7 @@ import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { pinoLogger } from '../../../../base/env/node/pino-logger.ts';
 import { CATALOG_SPAN, RECOVERY_KEY } from '../../../../base/kv/keyspace.ts';
 import type { MemberRecord } from '../../node/member-record.ts';
-import { openRecord, writeRecord } from '../../node/member-record.ts';
+import { mayPredateChecksums, openRecord, writeRecord } from '../../node/member-record.ts';
 import { noteRecovered } from './after-recovery.ts';
 import type { NodeDirectory } from '../directory/host-nodes.ts';
 import { saveConfig } from '../directory/node-file.ts';
@@ -197,6 +197,7 @@ async function withCopy<T>(
   const engine = new CheckedEngine(level, { disk, onDamage: () => undefined });
   try {
     await engine.open();
+    if (await mayPredateChecksums(disk, true)) await engine.sealFormat1Values();
     // A large transaction is applied in parts, and waits for a checkpoint to free memtable space between them.
     const replay = { isOn: true, checkpoints: Promise.resolve() };
     const makeRoom = async (): Promise<void> => {
