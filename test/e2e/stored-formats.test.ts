@@ -16,13 +16,20 @@
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { afterEach, expect, it } from 'vitest';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
+import { readConfig, saveConfig } from '../../src/app/host/directory/node-file.ts';
+import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../storage/engine/level-engine.ts';
+import { readEntries } from '../../storage/engine/read-entries.ts';
+import { openValue } from '../../storage/engine/sealed-value.ts';
+import { quorate } from '../support/command-line.ts';
 import type { Launch } from '../support/process-cluster.ts';
-import { ProcessCluster } from '../support/process-cluster.ts';
+import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
+import { commitOfRelease, releasedProgram } from '../support/released-program.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
 const VERSIONS = Array.from({ length: RELEASE_VERSION }, (_, i) => i + 1);
@@ -97,9 +104,10 @@ function unpack(name: string, ...options: string[]): Promise<Launch> {
   return Promise.resolve({ prefix: [] });
 }
 
-function open(name: string): Promise<ProcessCluster> {
+function open(name: string, program?: string): Promise<ProcessCluster> {
   return ProcessCluster.start({
     nodes: 1,
+    program,
     prepare: async ({ dir }) => ({
       ...(await unpack(name, '--strip-components=1', '-C', dir)),
       flags: ['--backup-dir', path.join(dir, '../backups')],
@@ -224,6 +232,15 @@ async function checkMovedPartition(client: WireClient): Promise<void> {
   expect(await rowsOf(client, mode)).toBe('serial');
 }
 
+/** Returns the keys of a stopped node's entries that have no valid checksum, whether or not a query reads them. */
+async function unsealedKeys(dir: string): Promise<string[]> {
+  const engine = new LevelEngine(path.join(dir, 'state'), LEVEL_ENGINE_DEFAULTS);
+  await engine.open();
+  const entries = await readEntries(engine.iterate('', '\xff'));
+  await engine.close();
+  return entries.filter((entry) => openValue(...entry) === undefined).map(([key]) => key);
+}
+
 it.each(VERSIONS)('version %i', async (version) => {
   cluster = await open(`format-${version}`);
   const read = (): Promise<string> => answers(QUERIES);
@@ -247,9 +264,47 @@ it.each(VERSIONS)('version %i', async (version) => {
   expect(await rowsOf(client, 'SELECT * FROM quorate_check_catalog()')).toBe('');
   client.close();
   await cluster.kill(1);
+  expect(await unsealedKeys(cluster.node(1).dir)).toEqual([]);
   cluster.startNode(1);
   await cluster.whenReady();
   await expect(await read()).toMatchFileSnapshot(path.join(FIXTURES, `format-${version}.txt`));
+});
+
+it('seals what the previous release has left of format 1, and can return to that release', async ({
+  skip,
+}) => {
+  const previous = await releasedProgram(commitOfRelease(PREVIOUS_VERSION));
+  if (previous === undefined) return skip('this clone lacks the previous release');
+  cluster = await open('format-1', previous);
+  for (const [i, program] of [previous, MAIN, previous, MAIN].entries()) {
+    if (i > 0) cluster.startNode(1, program, ['--auto-finalize', 'off']);
+    await cluster.whenReady();
+    await expect(await answers(QUERIES)).toMatchFileSnapshot(path.join(FIXTURES, 'format-1.txt'));
+    const client = await cluster.connect(1);
+    await client.query(`CREATE TABLE IF NOT EXISTS turns (n int); INSERT INTO turns VALUES (${i})`);
+    expect(await rowsOf(client, 'SELECT count(*) FROM turns')).toBe(String(i + 1));
+    client.close();
+    await cluster.kill(1, 'SIGTERM');
+    expect((await unsealedKeys(cluster.node(1).dir)).length > 0).toBe(i === 0);
+  }
+});
+
+it('quorate recover reads a directory of format 1, and leaves it unchanged in a dry run', async ({
+  onTestFinished,
+}) => {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-e2e-'));
+  onTestFinished(() => fs.rmSync(dir, { recursive: true }));
+  await unpack('format-1', '--strip-components=1', '-C', dir);
+  // Recovery needs a lost majority.
+  const config = must(readConfig(dir));
+  const lost = [2, 3].map((id) => ({ id, host: config.host, peerPort: config.peerPort + id }));
+  saveConfig(dir, { ...config, members: [...config.members, ...lost] });
+  const unsealed = await unsealedKeys(dir);
+  expect(unsealed.length).toBeGreaterThan(0);
+  expect(await quorate('recover', '--data', dir)).toMatchObject({
+    stdout: expect.stringContaining('--confirm'),
+  });
+  expect(await unsealedKeys(dir)).toEqual(unsealed);
 });
 
 it('a cluster whose members have changed', async () => {
