@@ -62,18 +62,10 @@ export const SHORTCUTS = [
   'round-beside-lock',
 ] as const;
 
-/** Earlier releases had these too. The flag still accepts them. */
-export const REMOVED_SHORTCUTS = [
-  'batched-requests',
-  'skipped-heartbeats',
-  'adaptive-delays',
-  'row-leases',
-] as const;
-
-export type Shortcut = (typeof SHORTCUTS | typeof REMOVED_SHORTCUTS)[number];
+export type Shortcut = (typeof SHORTCUTS)[number];
 
 /** Whether each shortcut is on. */
-export type Shortcuts = Readonly<Record<(typeof SHORTCUTS)[number], boolean>>;
+export type Shortcuts = Readonly<Record<Shortcut, boolean>>;
 
 export function shortcutsWithout(off: readonly Shortcut[] = []): Shortcuts {
   return Object.fromEntries(SHORTCUTS.map((name) => [name, !off.includes(name)])) as Shortcuts;

@@ -116,8 +116,6 @@ function areAlike(a: string, b: string): boolean {
 
 /** The document that defines the protocol's rules. Each rule has its own heading and one paragraph. */
 const PROTOCOL = 'docs/internals/invariants-and-proofs.md';
-/** The simulator's aliases list former rules too. */
-const citing = sources.filter((file) => !file.endsWith('sim/aliases.ts'));
 const RULE = /^### ([A-Z]+-\d+)\n\n(\*\*.+(?:\n.+)*)\n(?=\n#|$(?!\n))/gm;
 
 describe('tidy', () => {
@@ -296,9 +294,9 @@ describe('tidy', () => {
     const idsIn = (files: readonly string[]): string[] => [
       ...new Set(files.flatMap((file) => read(file).match(ids) ?? [])),
     ];
-    const used = idsIn([...citing, ...tests, ...stories, ...docs]);
+    const used = idsIn([...sources, ...tests, ...stories, ...docs]);
     expect(used.filter((id) => !rules.includes(id))).toEqual([]);
-    const inCode = idsIn(citing);
+    const inCode = idsIn(sources);
     expect(rules.filter((id) => !inCode.includes(id))).toEqual([]);
   });
 
@@ -306,7 +304,7 @@ describe('tidy', () => {
     const wrong: string[] = [];
     for (const [, id = '', paragraph = ''] of read(PROTOCOL).matchAll(RULE)) {
       const mention = new RegExp(`\\b${id}\\b`);
-      const mentioning = citing.filter(
+      const mentioning = sources.filter(
         (file) => read(file).includes(id) && mention.test(read(file)),
       );
       const kept = paragraph.slice(paragraph.search(/\bKept\s/));

@@ -15,7 +15,7 @@ import {
   automaticMode,
   has,
 } from './contention-policy.ts';
-import { FORMER_MECHANISMS, type Mechanism } from './mechanisms.ts';
+import type { Mechanism } from './mechanisms.ts';
 import { threshold } from '../thresholds.ts';
 
 /** The least recently used table is forgotten. */
@@ -72,7 +72,7 @@ export class ContentionTracker {
   remoteWriterSightings = 0;
   readonly #env: TrackerEnv;
   readonly #deferAfterWaits: number;
-  readonly #off: ReadonlySet<string | undefined>;
+  readonly #off: ReadonlySet<string>;
   readonly #usesHistory: boolean;
   readonly #tables = new LruCache<number, Table>(TABLES_MAX.value);
   readonly #unsent = new Map<number, Expiries>();
@@ -80,10 +80,9 @@ export class ContentionTracker {
   #sending: Promise<unknown> = Promise.resolve();
 
   constructor(env: TrackerEnv, { deferAfterWaits, contentionOff = [] }: ContentionSettings) {
-    const former: Partial<Record<Mechanism, string | undefined>> = FORMER_MECHANISMS;
     this.#env = env;
     this.#deferAfterWaits = deferAfterWaits;
-    this.#off = new Set(contentionOff.map((name) => former[name] ?? name));
+    this.#off = new Set(contentionOff);
     this.#usesHistory = !this.isOff('lock-history');
   }
 

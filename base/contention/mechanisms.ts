@@ -3,7 +3,7 @@
  * one gains (ADR 0039). Without `reservations`, no read reserves for any reason. Without `lock-history`, every table
  * gets optimistic locks (TXN-34), however contended it is.
  */
-const CURRENT = [
+export const MECHANISMS = [
   'reservations',
   'reruns',
   'written',
@@ -15,17 +15,4 @@ const CURRENT = [
   'lock-history',
 ] as const;
 
-/** The names of older releases, each with the mechanism that it now switches off. */
-export const FORMER_MECHANISMS = {
-  admission: 'reruns',
-  'first-run': 'new',
-  write: 'written',
-  writer: 'conflicted',
-  reader: 'conflicted',
-  contention: undefined,
-  suspension: undefined,
-} as const satisfies Record<string, (typeof CURRENT)[number] | undefined>;
-
-export type Mechanism = (typeof CURRENT)[number] | keyof typeof FORMER_MECHANISMS;
-
-export const MECHANISMS = [...CURRENT, ...Object.keys(FORMER_MECHANISMS)] as readonly Mechanism[];
+export type Mechanism = (typeof MECHANISMS)[number];

@@ -120,8 +120,7 @@ export interface SessionFactoryOptions {
 /** What a node has learned about its workload, and keeps only in memory. */
 export interface Learned {
   readonly contention: LearnedContention;
-  /** An image of release 7 lacks it. */
-  readonly reads?: LearnedReads;
+  readonly reads: LearnedReads;
 }
 
 export class SqlSessionFactory implements SessionFactory {
@@ -255,7 +254,7 @@ export class SqlSessionFactory implements SessionFactory {
   }
 
   /** Takes over what a node with the same data has learned. */
-  inherit({ contention, reads = [] }: Learned): void {
+  inherit({ contention, reads }: Learned): void {
     this.#shared.kv.contention.inherit(contention);
     this.#shared.kv.readEvidence.inherit(reads);
   }

@@ -9,11 +9,7 @@ import type { CallOptions, Pool } from './types.ts';
 
 const OUTCOME_WAIT_MS = 30_000;
 
-/** A node of version 4 lacks the setting. A login whose name is not a role acts as the first superuser, OID 10. */
-const ROLE = `coalesce(
-  pg_catalog.current_setting('role_oid', true)::pg_catalog.oid,
-  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname OPERATOR(pg_catalog.=) current_user),
-  CASE WHEN pg_catalog.current_setting('is_superuser')::pg_catalog.bool THEN 10::pg_catalog.oid END)`;
+const ROLE = "pg_catalog.current_setting('role_oid')::pg_catalog.oid";
 const TABLE = "pg_catalog.to_regclass('coord.outcomes')::pg_catalog.oid";
 
 const NAME = `

@@ -16,7 +16,6 @@ import { routinesNamed } from '../../ddl/names/overloads.ts';
 import { areSameTypes } from './stored-routines.ts';
 import type { CatalogNames } from '../../catalog/catalog-names.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { isBuiltInMember } from '../../extensions/all-extensions.ts';
 
 /** Returns the matching user-defined routine, or undefined if there is none. */
 export function* findRoutine(
@@ -28,10 +27,7 @@ export function* findRoutine(
   const shown = writtenName(name);
   const isOfWord = (routine: RoutineDescriptor): boolean => matchesWord(word, routine);
   if (args === undefined) {
-    const all = named.filter(isOfWord);
-    // As in older releases, a built-in extension does not make the name of a user's function ambiguous.
-    const own = all.filter((each) => !isBuiltInMember(each));
-    const [found, ...others] = own.length > 0 ? own : all;
+    const [found, ...others] = named.filter(isOfWord);
     const isTwin = (other: RoutineDescriptor): boolean =>
       found !== undefined && areSameTypes(inputTypes(other), inputTypes(found));
     if (others.every(isTwin)) return found;

@@ -30,7 +30,7 @@ export function* findLockTarget(
   { schema, name, only }: QualifiedName & { readonly only?: boolean },
 ): Steps<LockTarget> {
   const relation = yield* findRelation(ctx, schema, name);
-  // PostgreSQL refuses a materialized view, but earlier releases have accepted it.
+  // Unlike PostgreSQL, this accepts a materialized view.
   if (relation?.kind === 'table' || isLockable(relation))
     return { relation, isOnly: only === true };
   const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];

@@ -9,12 +9,7 @@ import type { BackupStatus } from '../admin/status.ts';
 import type { ClusterHistory, Finding, NodeHealth, Verdict } from './health/health-api.ts';
 import type { PackedReplay } from './packed-replay.ts';
 import type { ClusterSnapshot } from './cluster-snapshot.ts';
-import type {
-  ActivityReport,
-  ContendedLock,
-  FailuresReport,
-  Signal,
-} from './reports/activity-types.ts';
+import type { ActivityReport, FailuresReport, Signal } from './reports/activity-types.ts';
 import type { DataReport, IndexesReport, TransactionsReport } from './reports/data-types.ts';
 import type { BackupsReport } from './reports/backups-types.ts';
 import type { ScenarioName } from './replay.ts';
@@ -41,7 +36,6 @@ export interface PostRoutes {
   /** Computes a report with the session's privileges. The session must be idle, so use a dedicated one. */
   '/console/api/session/report': Route<InSession & ReportRequest, ReportAnswer<keyof Reports>>;
   /** Computes the report `overview`. */
-  '/console/api/session/activity': Route<InSession, ReportAnswer<'overview'>>;
   /** Cancels another session's statement or ends that session, if this session has the privilege to do so. */
   '/console/api/session/cancel-other': Route<InSession & Signal, Done>;
   /** Injects a fault. Returns 403 outside a demo. */
@@ -188,7 +182,6 @@ export interface Reports {
   readonly data: DataReport;
   readonly failures: FailuresReport;
   readonly indexes: IndexesReport;
-  readonly overview: Activity;
   readonly statements: StatementsReport;
   readonly transactions: TransactionsReport;
 }
@@ -222,39 +215,6 @@ export interface ClusterMetrics {
   readonly members: readonly NodeHealth[];
 }
 
-/**
- * Lists of current activity, each with at most 50 entries and the most notable first. A list that the session may not
- * read is empty, and `problems` gives the reason.
- */
-export interface Activity {
-  readonly running: readonly RunningStatement[];
-  readonly slow: readonly SlowStatement[];
-  readonly contention: readonly ContendedLock[];
-  readonly ranges: readonly RangeLoad[];
-  /** Absent unless the session belongs to a superuser. */
-  readonly backups?: readonly BackupJob[] | undefined;
-}
-
-export interface RunningStatement {
-  readonly pid: number;
-  readonly node: number;
-  readonly user: string;
-  /** The session's state, such as `active` or `idle in transaction`. */
-  readonly state: string;
-  readonly ms: number;
-  readonly query: string;
-  /** Process ids of the sessions that block this one. */
-  readonly blockedBy: readonly number[];
-}
-
-export interface SlowStatement {
-  readonly query: string;
-  readonly calls: number;
-  readonly meanMs: number;
-  readonly maxMs: number;
-  readonly totalMs: number;
-}
-
 /** A backup job or a running restore. */
 export interface BackupJob extends BackupStatus {
   readonly nodeId?: number | undefined;
@@ -262,14 +222,4 @@ export interface BackupJob extends BackupStatus {
   readonly doneBytes: number;
   readonly totalBytes: number;
   readonly error?: string | undefined;
-}
-
-export interface RangeLoad {
-  readonly id: number;
-  readonly table: string;
-  /** The range's start key. */
-  readonly from: string;
-  readonly leader?: number | undefined;
-  readonly bytes: number;
-  readonly requestsPerSecond: number;
 }

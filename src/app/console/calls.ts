@@ -95,12 +95,6 @@ export const POSTS: Readonly<Record<keyof PostRoutes, (body: Fields) => Call>> =
     name: text(body, 'name'),
     argument: optional(body, 'argument', text),
   }),
-  '/console/api/session/activity': (body) => ({
-    ...inSession(body),
-    kind: 'report',
-    name: 'overview',
-    argument: undefined,
-  }),
   '/console/api/session/cancel-other': (body) => ({
     ...inSession(body),
     kind: 'cancel-other',

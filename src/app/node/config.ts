@@ -6,6 +6,7 @@ import type { Mechanism } from '../../../base/contention/mechanisms.ts';
 import { QuorateError } from '../../../base/errors.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
+import { withCurrentNames } from './former-settings.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
 import type { Shortcut } from '../../../base/shortcuts.ts';
@@ -231,7 +232,7 @@ export function decodeConfig(text: string, file: string): NodeConfig {
     Array.isArray(config.members);
   if (!isValid) throw new ConfigError(`${file} is not a valid node configuration`);
   const shares = sharesOf(config.settings?.memoryBytes ?? DEFAULT_MEMORY_BYTES);
-  const settings = { ...DEFAULT_SETTINGS, ...config.settings, ...shares };
+  const settings = withCurrentNames({ ...DEFAULT_SETTINGS, ...config.settings, ...shares });
   return { ...(config as NodeConfig), settings };
 }
 

@@ -3,7 +3,7 @@
  * flag is omitted keeps its value from `node.json`.
  */
 import path from 'node:path';
-import { FORMER_MECHANISMS, MECHANISMS } from '../../../base/contention/mechanisms.ts';
+import { MECHANISMS } from '../../../base/contention/mechanisms.ts';
 import { readLocality } from '../../../base/kv/locality.ts';
 import type { NodeSettings } from '../../app/node/config.ts';
 import {
@@ -23,7 +23,7 @@ import {
 import type { BackupStoreValues } from './backup-flags.ts';
 import { BACKUP_STORE_FLAGS, backupSettingsOf } from './backup-flags.ts';
 import type { Flags } from '../../app/flags/definition.ts';
-import { REMOVED_SHORTCUTS, SHORTCUTS } from '../../../base/shortcuts.ts';
+import { SHORTCUTS } from '../../../base/shortcuts.ts';
 
 const onOff = (isOn: boolean): string => (isOn ? 'on' : 'off');
 const inSeconds = (ms: number): string => String(ms / 1000);
@@ -151,7 +151,7 @@ export const SETTING_FLAGS = {
   },
   'contention-off': {
     value: 'name,...|none',
-    description: `For benchmarks: mechanisms against contention to switch off, out of ${MECHANISMS.filter((name) => !(name in FORMER_MECHANISMS)).join(', ')}.`,
+    description: `For benchmarks: mechanisms against contention to switch off, out of ${MECHANISMS.join(', ')}.`,
     shownDefault: 'none',
   },
   'shortcuts-off': {
@@ -280,9 +280,7 @@ function switchedOff(values: SettingValues): Partial<NodeSettings> {
       : { contentionOff: namesOf('--contention-off', contention, MECHANISMS) }),
     ...(shortcuts === undefined
       ? {}
-      : {
-          shortcutsOff: namesOf('--shortcuts-off', shortcuts, [...SHORTCUTS, ...REMOVED_SHORTCUTS]),
-        }),
+      : { shortcutsOff: namesOf('--shortcuts-off', shortcuts, SHORTCUTS) }),
   };
 }
 

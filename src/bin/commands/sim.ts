@@ -14,7 +14,6 @@ import { PROBES } from '../../../base/sim-hooks/probe.ts';
 import { declaredThresholds } from '../../../base/thresholds.ts';
 import type { Replay } from '../../app/console/replay.ts';
 import { SCENARIOS, SEED_MAX, isScenario } from '../../app/console/replay.ts';
-import { resolveAlias } from '../../app/sim/aliases.ts';
 import { withBroken } from '../../app/sim/mutants.ts';
 import { playScenario } from '../../app/sim/replay/play-scenario.ts';
 import { recordRun } from '../../app/sim/replay/record-run.ts';
@@ -90,8 +89,7 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
   const faults = faultsOf(values.faults);
   const reshapes = reshapesOf(values.reshapes);
   const extras = { ...extrasOf(values.with), thresholds: thresholdsOf(values.thresholds) };
-  const rule =
-    values.break === undefined ? undefined : oneOf('rule', resolveAlias(values.break), RULES);
+  const rule = values.break === undefined ? undefined : oneOf('rule', values.break, RULES);
   const makeWorkloads = await workloadsOf(values.workload);
   const write = replayWriter(values);
   const print = (text: string): void => {
@@ -160,7 +158,7 @@ async function replayOf(
 function faultsOf(text: string | undefined): Fault[] | undefined {
   if (text === 'none') return [];
   const known = [...FAULTS, ...LASTING_FAULTS];
-  return text?.split(',').map((name) => oneOf('fault', resolveAlias(name.trim()), known));
+  return text?.split(',').map((name) => oneOf('fault', name.trim(), known));
 }
 
 function reshapesOf(text: string | undefined): Reshape[] | undefined {
@@ -230,7 +228,7 @@ async function workloadsOf(text: string | undefined): Promise<(() => Workload[])
   if (text === undefined) return undefined;
   const makers: (() => Workload)[] = [];
   for (const name of text.split(',')) {
-    const builtIn = WORKLOADS[resolveAlias(name)];
+    const builtIn = WORKLOADS[name];
     if (builtIn !== undefined) makers.push(builtIn);
     else if (/\.[cm]?js$/.test(name)) makers.push(await loaded(name));
     else {

@@ -74,6 +74,8 @@ describe('settings flags', () => {
     expect(() => settingsOf({ 'contention-off': 'order,' })).toThrow(
       'takes none or some of reservations',
     );
+    expect(() => settingsOf({ 'contention-off': 'first-run' })).toThrow('not "first-run"');
+    expect(() => settingsOf({ 'shortcuts-off': 'row-leases' })).toThrow('not "row-leases"');
   });
 
   it('set or clear the certificate directory', () => {
@@ -138,6 +140,18 @@ describe('node.json', () => {
     expect(decodeConfig(text, 'node.json').settings).toEqual(settings);
     const older = JSON.stringify({ ...CONFIG, settings: { memoryTableBytes: 1 } });
     expect(decodeConfig(older, 'node.json').settings).toEqual(DEFAULT_SETTINGS);
+  });
+
+  it('converts the names of mechanisms and shortcuts that an earlier release has saved', () => {
+    const settings = {
+      contentionOff: ['admission', 'write', 'writer', 'reader', 'first-run', 'suspension', 'order'],
+      shortcutsOff: ['row-leases', 'gossip'],
+    };
+    expect(decodeConfig(JSON.stringify({ ...CONFIG, settings }), 'node.json').settings).toEqual({
+      ...DEFAULT_SETTINGS,
+      contentionOff: ['reruns', 'written', 'conflicted', 'new', 'order'],
+      shortcutsOff: ['gossip'],
+    });
   });
 
   it('keeps settings', () => {

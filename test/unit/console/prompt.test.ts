@@ -370,14 +370,15 @@ describe('a session', () => {
     expect(await all[1]!.query('SELECT 1')).toMatchObject({ state: 'done' });
   });
 
-  it("lists slow statements without its own queries, and not from a user's view of the same name", async () => {
+  it("lists statements without its own queries, and not from a user's view of the same name", async () => {
     const { query, ask } = await open();
     await query(`CREATE VIEW pg_stat_queries AS SELECT 'planted' AS query`);
     await query('SELECT pg_stat_reset_queries()');
     await query('SELECT 1 AS counted');
-    await ask('activity');
-    const { slow, problems } = (await ask('activity')) as ReportAnswer<'overview'>;
-    expect(slow.map((each) => `${each.calls} ${each.query}`).sort()).toEqual([
+    const request = { name: 'statements', argument: 'window=total' };
+    await ask('report', request);
+    const { statements, problems } = (await ask('report', request)) as ReportAnswer<'statements'>;
+    expect(statements.map((each) => `${each.calls} ${each.query}`).sort()).toEqual([
       '1 SELECT $1 AS counted',
       '1 SELECT pg_stat_reset_queries()',
     ]);
@@ -393,14 +394,18 @@ describe('a session', () => {
       ['ann', 'watcher', 'root'].map((user) => open({ user, password: 'x' })),
     );
     const seenBy = async (who: typeof ann) => {
-      const { running, ranges } = (await who!.ask('activity')) as ReportAnswer<'overview'>;
-      return [running.map(({ query }) => query), ranges[0]?.table, ranges[0]?.from];
+      const { sessions } = (await who!.ask('report', {
+        name: 'activity',
+      })) as ReportAnswer<'activity'>;
+      const { ranges } = (await who!.ask('report', { name: 'data' })) as ReportAnswer<'data'>;
+      const running = sessions.flatMap(({ activity }) =>
+        activity?.state === 'active' ? activity.query : [],
+      );
+      return [running, ranges[0]?.name, ranges[0]?.from];
     };
     expect(await seenBy(ann)).toEqual([[], 'secret', '']);
     expect(await seenBy(watcher)).toEqual([[long], 'secret', '']);
     expect(await seenBy(root)).toEqual([[long], 'secret', '(bob)']);
-    expect(await watcher!.ask('activity')).not.toHaveProperty('backups');
-    expect(await root!.ask('activity')).toHaveProperty('backups', [BACKUP_JOB]);
     expect(await watcher!.ask('cancel-other', { pid })).toBe(403);
     await root!.ask('cancel-other', { pid });
     expect((await running).error?.code).toBe('57014');

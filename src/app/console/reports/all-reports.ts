@@ -4,7 +4,6 @@ import { busySessions } from './busy-sessions.ts';
 import { failuresReport } from './failures-report.ts';
 import { backupsReport } from './backups-report.ts';
 import { dataReport, indexesReport } from './data-report.ts';
-import { overviewReport } from './overview-report.ts';
 import type { Report } from './report.ts';
 import { statementsReport } from './statements-report.ts';
 import { transactionsReport } from './transactions-report.ts';
@@ -15,7 +14,6 @@ export const REPORTS: { readonly [Name in keyof Reports]: Report<Reports[Name]> 
   data: dataReport,
   failures: failuresReport,
   indexes: indexesReport,
-  overview: overviewReport,
   statements: statementsReport,
   transactions: transactionsReport,
 };

@@ -5,12 +5,16 @@ import type { PasswordClient } from '../../pgwire/login/password-login.ts';
 import type { Key } from '../../../../base/span.ts';
 import type { SqlInspector } from '../../../../sql/monitoring/sql-inspector.ts';
 import type { RecentError } from '../../pgwire/client-statistics.ts';
-import type { BackupJob, RangeLoad } from '../api.ts';
+import type { BackupJob } from '../api.ts';
 import type { Viewer } from './viewer.ts';
 
-export interface LedRange extends Omit<RangeLoad, 'table' | 'from'> {
+export interface LedRange {
+  readonly id: number;
   readonly start: Key;
   readonly end: Key;
+  readonly leader?: number | undefined;
+  readonly bytes: number;
+  readonly requestsPerSecond: number;
 }
 
 export interface NodeAnswer<Answer> {

@@ -8,7 +8,6 @@ import type { Logger } from '../../../../base/env/env.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { SQLSTATE } from '../../../../sql/errors/sqlstate.ts';
 import type { NodeConfig } from '../../node/config.ts';
-import { NODES_ON_HOST } from './container-memory.ts';
 import { IpcChannel } from './ipc-channel.ts';
 import { Reloader } from './reloader.ts';
 import type { ReloadFailure, ToNode, ToSupervisor } from './supervisor-messages.ts';
@@ -69,10 +68,8 @@ export class NodeControl {
     );
     const failures = ofHost ?? (await this.#reloadAlone());
     if (failures.length > 0) throw errorOf(failures);
-    // A supervisor of version 5 sets only this variable, and takes no requests.
-    if (ofHost !== undefined || process.env[NODES_ON_HOST] === undefined) return;
-    const silence = supervisor?.isConnected === true ? 'does not respond' : 'is not running';
-    const state = supervisor === undefined ? 'runs an older version' : silence;
+    if (ofHost !== undefined || supervisor === undefined) return;
+    const state = supervisor.isConnected ? 'does not respond' : 'is not running';
     throw new SqlError(
       SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
       `could not reload the other nodes of this host: the supervisor of node ${this.#id} ${state}`,

@@ -1,5 +1,4 @@
 /** `quorate doctor`: collects the status of every node in a cluster and reports what needs fixing. */
-import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backupNotes } from '../../../app/admin/diagnose-backups.ts';
 import type { Finding } from '../../../app/admin/findings.ts';
@@ -20,8 +19,6 @@ import { queryWithin } from './sql-source.ts';
 const MEASURE_MS = 1000;
 const ERRORS_MS = 10_000;
 const LARGE_VALUES_MS = 3_700_000;
-/** Scripts written for earlier releases look for this line. On a terminal it would only repeat the verdict. */
-const NO_PROBLEMS = 'nothing to mend';
 
 export function runDoctor(
   flags: StatusFlags & { readonly 'large-values'?: boolean | undefined },
@@ -46,7 +43,6 @@ export function runDoctor(
     else {
       printLines([
         verdictLine(assessment),
-        ...(problems.length === 0 && !process.stdout.isTTY ? [NO_PROBLEMS] : []),
         ...problems.map(findingLine),
         ...assessment.findings.filter((each) => !isProblem(each)).map(findingLine),
         ...notes.map((note) => `note: ${note}`),

@@ -100,12 +100,3 @@ describe('optimistic locks', () => {
     expect(commitsNeeded(node)).toBe(0);
   });
 });
-
-it('accepts the former names of mechanisms', () => {
-  const { tracker } = start({ contentionOff: ['first-run', 'admission', 'suspension'] });
-  expect(['new', 'reruns', 'written'].map((name) => tracker.isOff(name))).toEqual([
-    true,
-    true,
-    false,
-  ]);
-});

@@ -81,12 +81,8 @@ describe('the published chart', () => {
     Object.values(SETTINGS).flatMap((each, i) =>
       line({ ...each.cell, ...cell }, [10, 40 / (i + 1)]),
     );
-  const delayed = (each: Measurement): Measurement => ({
-    ...each,
-    parameters: { ...each.parameters, rtt: 60, 'sync-delay': 1 },
-  });
-  const settings = { nodes: 3 };
-  const result = runOf([...layout({}), ...layout(ACROSS)].map(delayed), { settings });
+  const settings = { nodes: 3, rtt: 60, 'sync-delay': 1 };
+  const result = runOf(under(60, 'quorate', [...layout({}), ...layout(ACROSS)]), { settings });
 
   it('is a well-formed image with a caption, and regenerating it changes nothing', () => {
     updateReadme(readme, result);
@@ -104,7 +100,10 @@ describe('the published chart', () => {
 
   it('is not generated from a partial result, or after a failed check', () => {
     expect(() => updateReadme(readme, runOf(layout({})))).toThrow('needs the whole sweeps');
-    const failed = [...result.measurements, delayed(measurementOf({ violations: ['lost'] }))];
+    const failed = [
+      ...result.measurements,
+      ...under(60, 'quorate', [measurementOf({ violations: ['lost'] })]),
+    ];
     expect(() => updateReadme(readme, runOf(failed))).toThrow('a data check failed');
   });
 
