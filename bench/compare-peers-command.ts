@@ -1,7 +1,7 @@
 /**
- * `quorate bench compare-peers` compares Quorate with PostgreSQL and etcd, if they are installed, and checks the ratios
- * of the medians against the benchmark targets. The two sides of each comparison are measured alternately in one run.
- * The exit code is 1 if a data check fails. A missed target is a result and not an error.
+ * `npm run bench -- compare-peers` compares Quorate with PostgreSQL and etcd, if they are installed, and checks the
+ * ratios of the medians against the benchmark targets. The two sides of each comparison are measured alternately in one
+ * run. The exit code is 1 if a data check fails. A missed target is a result and not an error.
  */
 import fs from 'node:fs';
 import path from 'node:path';

@@ -275,7 +275,7 @@ describe('tidy', () => {
   });
 
   it('every source file that a document names exists', () => {
-    const known = [...sources, ...tests, 'vitest.config.ts'];
+    const known = [...sources, ...tests, 'rolldown.config.ts', 'vitest.config.ts'];
     const wrong = docs.flatMap((file) =>
       [...proseOf(file).matchAll(/`([\w./-]+\.ts)`/g)].flatMap(([, name = '']) =>
         known.some((each) => `/${each}`.endsWith(`/${name}`)) ? [] : [`${file}: no ${name}`],

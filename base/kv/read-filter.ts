@@ -7,7 +7,7 @@
 import { isBroken } from '../sim-hooks/mutant.ts';
 import { reached } from '../sim-hooks/probe.ts';
 import type { Key, Span } from '../span.ts';
-import { readOutside, readWithin } from '../span.ts';
+import { readWithin } from '../span.ts';
 import type { CandidateReads } from './candidate-reads.ts';
 import type { LargeValue } from './value-references.ts';
 import { threshold } from '../thresholds.ts';
@@ -155,11 +155,6 @@ export function attempt<T>(useFilter: () => T): T | undefined {
 export function filteredWithin(read: FilteredRead, range: Span): FilteredRead | undefined {
   const part = readWithin(read, range);
   return part && withFilterOf(read, part);
-}
-
-/** Returns the parts of a read that lie outside the range, with the read's filter. */
-export function filteredOutside(read: FilteredRead, range: Span): FilteredRead[] {
-  return readOutside(read, range).map((part) => withFilterOf(read, part));
 }
 
 function withFilterOf({ filter }: FilteredRead, part: Span): FilteredRead {

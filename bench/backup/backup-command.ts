@@ -1,4 +1,4 @@
-/** `quorate bench backup` measures backups and restores, and checks them against their benchmark targets. */
+/** `npm run bench -- backup` measures backups and restores, and checks them against their benchmark targets. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withSession } from '../driver/measure.ts';
 import { BLOBS_PER_MIB, CREATE_BLOBS, MIB, copyBlobs, peakMemory } from '../driver/peak-memory.ts';

@@ -1,6 +1,6 @@
 /**
- * `quorate bench capacity` loads many times more data than the nodes have memory, and then measures the operations on
- * which the sizing of a cluster depends. It prints each row of its report as soon as it has it.
+ * `npm run bench -- capacity` loads many times more data than the nodes have memory, and then measures the operations
+ * on which the sizing of a cluster depends. It prints each row of its report as soon as it has it.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -1,4 +1,6 @@
-/** The table of `quorate bench capacity` and its steady workload. The rows are wide, and their checksums are known. */
+/**
+ * The table of `npm run bench -- capacity` and its steady workload. The rows are wide, and their checksums are known.
+ */
 import { randomBytes, randomInt } from 'node:crypto';
 import { must } from '../../base/assert.ts';
 import { withSession } from '../driver/measure.ts';

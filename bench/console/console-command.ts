@@ -1,5 +1,5 @@
 /**
- * `quorate bench console` measures the overhead of an open web console on the node that serves it, in a regular
+ * `npm run bench -- console` measures the overhead of an open web console on the node that serves it, in a regular
  * (non-demo) cluster. It measures the node's CPU time at idle, then the throughput under load. Each console view is
  * compared with the mean of the windows before and after it that have no viewer, which cancels out drift. The exit code
  * is 1 if a view costs at least 3 % beyond the margin of error.

@@ -1,6 +1,6 @@
 /**
- * `quorate bench coord` compares Quorate's keys, watches, locks and leases with etcd's, and checks them against their
- * benchmark targets. Those cells form one group, so that both clusters stay warm.
+ * `npm run bench -- coord` compares Quorate's keys, watches, locks and leases with etcd's, and checks them against
+ * their benchmark targets. Those cells form one group, so that both clusters stay warm.
  */
 import type { CoordBenchFlags } from '../flags/target-flags.ts';
 import type { BenchmarkTarget, Cell, Group, Heading } from '../targets/benchmark-target.ts';

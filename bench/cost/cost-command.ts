@@ -1,4 +1,4 @@
-/** `quorate bench cost` counts the work of one transaction on all nodes, and shows where it arises. */
+/** `npm run bench -- cost` counts the work of one transaction on all nodes, and shows where it arises. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';

@@ -1,4 +1,6 @@
-/** The groupings of `quorate bench cost`. Each maps the key of a function (v8-counts.ts) to the name of its group. */
+/**
+ * The groupings of `npm run bench -- cost`. Each maps the key of a function (v8-counts.ts) to the name of its group.
+ */
 import path from 'node:path';
 
 export const GROUPINGS = [

@@ -1,6 +1,6 @@
 /**
- * The process in which `quorate bench cost` measures. Its arguments are the names of workloads, and it prints a `Cost`
- * for each as JSON, or with `--inclusive=GROUPING` an `InclusiveCost`. It needs the V8 flags of cost-command.ts.
+ * The process in which `npm run bench -- cost` measures. Its arguments are the names of workloads, and it prints a
+ * `Cost` for each as JSON, or with `--inclusive=GROUPING` an `InclusiveCost`. It needs the V8 flags of cost-command.ts.
  *
  * Allocation is measured first, in optimized code. Counting calls disables the optimizing compiler, so it comes last.
  * The clients run before and after each measured window, so work in progress crosses both of its ends alike.

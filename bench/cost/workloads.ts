@@ -1,4 +1,4 @@
-/** The transactions of `quorate bench cost`, with their databases. All run on three nodes. */
+/** The transactions of `npm run bench -- cost`, with their databases. All run on three nodes. */
 import { must } from '../../base/assert.ts';
 import { smallTpcc } from '../scale/data-sets.ts';
 import type { Client, Random, Session } from '../workload.ts';

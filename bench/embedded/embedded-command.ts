@@ -1,7 +1,7 @@
 /**
- * Compares `quorate/testing` with PGlite, if that is installed. `quorate bench embedded` measures the steps of a test
- * suite, and `quorate bench inserts` the CPU time of single-row inserts. Each repetition runs each side in a new
- * process, alternately.
+ * Compares `quorate/testing` with PGlite, if that is installed. `npm run bench -- embedded` measures the steps of a
+ * test suite, and `npm run bench -- inserts` the CPU time of single-row inserts. Each repetition runs each side in a
+ * new process, alternately.
  */
 import { createRequire } from 'node:module';
 import path from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * Generates the migrations of `quorate bench embedded`, in the styles of common tools. Each creates the tables `t0`,
+ * Generates the migrations of `npm run bench -- embedded`, in the styles of common tools. Each creates the tables `t0`,
  * `t1` and so on, into which a row can be inserted with only a `name`.
  */
 

@@ -1,6 +1,6 @@
 /**
- * Runs one repetition of `quorate bench embedded` or `quorate bench inserts` for one side. The process must not have
- * loaded anything else, so this file imports only types and the texts of the migrations.
+ * Runs one repetition of `npm run bench -- embedded` or `npm run bench -- inserts` for one side. The process must not
+ * have loaded anything else, so this file imports only types and the texts of the migrations.
  */
 import type pg from 'pg';
 import type * as Testing from '../../src/testing/index.ts';

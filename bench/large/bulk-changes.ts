@@ -1,4 +1,4 @@
-/** The bulk changes of `quorate bench large`. Each affects a twelfth of pgbench's accounts, and has a data check. */
+/** The bulk changes of `npm run bench -- large`. Each affects a twelfth of pgbench's accounts, and has a data check. */
 
 export const ROWS_PER_SCALE = 100_000;
 const SLICES = 12;

@@ -1,5 +1,5 @@
 /**
- * `quorate bench large` measures bulk changes on data that exceeds the nodes' memory, beside PostgreSQL with two
+ * `npm run bench -- large` measures bulk changes on data that exceeds the nodes' memory, beside PostgreSQL with two
  * synchronous standbys. It runs on pgbench's tables at a tenth of `--rows` first, and then on new servers at the full
  * size. Bulk changes cannot be undone, so everything is measured once.
  */

@@ -1,4 +1,6 @@
-/** The servers of `quorate bench large`, with pgbench's tables at one size. Asking for another size replaces them. */
+/**
+ * The servers of `npm run bench -- large`, with pgbench's tables at one size. Asking for another size replaces them.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withSession } from '../driver/measure.ts';
 import { restartingCluster } from '../driver/node-faults.ts';

@@ -13,7 +13,7 @@ import { WireSession } from '../driver/session.ts';
 import type { Observation } from '../driver/target.ts';
 import type { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 
-/** `quorate bench scale --calibrate` compares the result with real processes on loopback. */
+/** `npm run bench -- scale --calibrate` compares the result with real processes on loopback. */
 const SYSTEM_CALLS: SystemCalls = { send: 0.03, receive: 0.02, sync: 0.08, wake: 0.01 };
 
 /** The network and the disk of one rack. */

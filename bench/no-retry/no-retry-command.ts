@@ -1,6 +1,7 @@
 /**
- * `quorate bench no-retry` runs application transactions without retry loops on Quorate and on PostgreSQL, and prints a
- * table for each pattern. The exit code is 1 if an invariant is violated on Quorate. A missed target is not an error.
+ * `npm run bench -- no-retry` runs application transactions without retry loops on Quorate and on PostgreSQL, and
+ * prints a table for each pattern. The exit code is 1 if an invariant is violated on Quorate. A missed target is not an
+ * error.
  */
 import { must } from '../../base/assert.ts';
 import { MECHANISMS } from '../../base/contention/mechanisms.ts';

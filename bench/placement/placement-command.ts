@@ -1,5 +1,5 @@
 /**
- * `quorate bench placement` demonstrates automatic range splitting and leader placement. It loads a table with one
+ * `npm run bench -- placement` demonstrates automatic range splitting and leader placement. It loads a table with one
  * statement and prints its ranges once it has split. Clients on all nodes then work on a hot part of the table, while
  * throughput and leaders are printed periodically. The exit code is 1 if the table does not split or the data check
  * fails.

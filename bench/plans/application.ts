@@ -1,4 +1,4 @@
-/** An application's schema and statements, for `quorate bench plans`. */
+/** An application's schema and statements, for `npm run bench -- plans`. */
 import type { Value } from '../driver/database.ts';
 import type { Query } from './execution.ts';
 

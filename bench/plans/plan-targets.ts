@@ -1,4 +1,4 @@
-/** The rows of the results page that summarize `quorate bench plans`. */
+/** The rows of the results page that summarize `npm run bench -- plans`. */
 import { must } from '../../base/assert.ts';
 import type { Runner } from '../runner.ts';
 import { spreadOf } from '../statistics.ts';

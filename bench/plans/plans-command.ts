@@ -1,5 +1,5 @@
 /**
- * `quorate bench plans` compares the answer, the rows read and the time of each statement with PostgreSQL's, at each
+ * `npm run bench -- plans` compares the answer, the rows read and the time of each statement with PostgreSQL's, at each
  * size. It also counts the round trips on six simulated nodes, at the smallest size.
  */
 import { must } from '../../base/assert.ts';

@@ -1,6 +1,6 @@
 /**
- * `quorate bench queue` runs a job queue on a new cluster and prints its throughput for each minute. The exit code is 1
- * if a check fails, or if the last minute is more than 20 % slower than the first.
+ * `npm run bench -- queue` runs a job queue on a new cluster and prints its throughput for each minute. The exit code
+ * is 1 if a check fails, or if the last minute is more than 20 % slower than the first.
  */
 import { totalCounters } from '../driver/observe.ts';
 import { differences } from '../driver/queries.ts';

@@ -1,4 +1,4 @@
-/** `quorate bench replication` measures replication slots and subscriptions against their benchmark targets. */
+/** `npm run bench -- replication` measures replication slots and subscriptions against their benchmark targets. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withSession } from '../driver/measure.ts';
 import { BLOBS_PER_MIB, CREATE_BLOBS, MIB, copyBlobs, peakMemory } from '../driver/peak-memory.ts';

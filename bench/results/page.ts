@@ -59,7 +59,7 @@ export function renderPage(run: TargetsResult): string {
   const problems = problemsOf(run).join('\n');
   return `# Benchmark results
 
-> This page is generated from \`results.json\` by \`quorate bench results\`. Do not edit it.
+> This page is generated from \`results.json\` by \`npm run bench -- results\`. Do not edit it.
 
 ${updates.length > 0 ? 'Unmarked' : 'All'} figures are from one run on ${run.date.slice(0, 10)}. [Benchmarks](README.md) explains the method.
 

@@ -1,5 +1,5 @@
 /**
- * `quorate bench results` measures the published rows, saves the raw results, and generates the results page and the
+ * `npm run bench -- results` measures the published rows, saves the raw results, and generates the results page and the
  * README's table from them. The exit code is 1 if any part of the run failed. The other parts are still published.
  */
 import fs from 'node:fs';
@@ -19,7 +19,7 @@ import { runAndReport } from '../targets/run-and-report.ts';
 import { problemsOf, renderPage, renderSummary } from './page.ts';
 import { resultGroups } from './rows.ts';
 
-const GENERATED = /(?<=<!-- The command `quorate bench results` generates .*-->\n)[^]*?(?=<!--)/;
+const GENERATED = /(?<=<!-- The command `npm run bench -- results` generates .*-->\n)[^]*?(?=<!--)/;
 
 export async function runResultsCommand(
   flags: ResultsFlags,

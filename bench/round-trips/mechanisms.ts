@@ -1,4 +1,6 @@
-/** The mechanisms that `quorate bench shortcuts` measures: the shortcuts, and two ways to combine a query's reads. */
+/**
+ * The mechanisms that `npm run bench -- shortcuts` measures: the shortcuts, and two ways to combine a query's reads.
+ */
 import type { Shortcut } from '../../base/shortcuts.ts';
 import { SHORTCUTS } from '../../base/shortcuts.ts';
 import { withoutRewrites } from '../../sql/optimize/rewrites.ts';

@@ -1,6 +1,6 @@
 /**
- * `quorate bench round-trips` counts the round trips between nodes. It shows single statements on a plain table by the
- * ranges that the client's node leads, and the transactions of three applications by the layout of their tables.
+ * `npm run bench -- round-trips` counts the round trips between nodes. It shows single statements on a plain table by
+ * the ranges that the client's node leads, and the transactions of three applications by the layout of their tables.
  */
 import { QuorateError } from '../../base/errors.ts';
 import { chosen } from '../chosen.ts';

@@ -1,4 +1,4 @@
-/** The workloads of `quorate bench shortcuts`, and the workloads and layouts in which each shortcut can matter. */
+/** The workloads of `npm run bench -- shortcuts`, and the workloads and layouts in which each shortcut can matter. */
 import type { Mechanism } from './mechanisms.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { autocommit, block, found } from '../layouts/schema.ts';

@@ -1,4 +1,6 @@
-/** `quorate bench shortcuts` switches off one mechanism at a time, and compares the costs with those of the defaults. */
+/**
+ * `npm run bench -- shortcuts` switches off one mechanism at a time, and compares the costs with those of the defaults.
+ */
 import { must } from '../../base/assert.ts';
 import type { Shortcut } from '../../base/shortcuts.ts';
 import { chosen } from '../chosen.ts';

@@ -1,4 +1,4 @@
-/** The databases of `quorate bench scale` and their workloads. Most have two ranges for each node. */
+/** The databases of `npm run bench -- scale` and their workloads. Most have two ranges for each node. */
 import { must } from '../../base/assert.ts';
 import type { Sql } from '../driver/database.ts';
 import { sqlOf } from '../driver/database.ts';

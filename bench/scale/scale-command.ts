@@ -1,5 +1,5 @@
 /**
- * `quorate bench scale` simulates the rate of a growing cluster. Each database is loaded into three nodes with one
+ * `npm run bench -- scale` simulates the rate of a growing cluster. Each database is loaded into three nodes with one
  * range, and then into a new cluster of each size with its ranges spread evenly.
  */
 import { must } from '../../base/assert.ts';

@@ -1,7 +1,7 @@
 /**
- * `quorate bench statement-stats` measures the cost of the statement statistics. It runs pgbench against one cluster,
- * alternately with `pg_stat_statements.track` on and off, and compares the nodes' CPU time per transaction. The exit
- * code is 1 if a workload costs at least 3 % more, beyond the margin of error.
+ * `npm run bench -- statement-stats` measures the cost of the statement statistics. It runs pgbench against one
+ * cluster, alternately with `pg_stat_statements.track` on and off, and compares the nodes' CPU time per transaction.
+ * The exit code is 1 if a workload costs at least 3 % more, beyond the margin of error.
  */
 import { observed, totalCounters } from '../driver/observe.ts';
 import { runSql } from '../driver/queries.ts';

@@ -1,6 +1,7 @@
 /**
- * `quorate bench vectors` compares the vector index with both of pgvector's. Each index gets the lowest search setting
- * that reaches the wanted recall, starting from the default. One client sends the queries, to each node in turn.
+ * `npm run bench -- vectors` compares the vector index with both of pgvector's. Each index gets the lowest search
+ * setting that reaches the wanted recall, starting from the default. One client sends the queries, to each node in
+ * turn.
  */
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';

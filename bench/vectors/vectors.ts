@@ -1,4 +1,4 @@
-/** The vectors of `quorate bench vectors`. Each source returns a function that draws the next vector, as text. */
+/** The vectors of `npm run bench -- vectors`. Each source returns a function that draws the next vector, as text. */
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import { SeededRandom } from '../driver/random.ts';

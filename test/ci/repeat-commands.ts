@@ -11,11 +11,10 @@ export default class RepeatCommands implements Reporter {
     const settings = VARIABLES.flatMap((name) =>
       process.env[name] === undefined ? [] : `${name}=${process.env[name]} `,
     );
-    const [major] = process.versions.node.split('.');
     // The whole file runs again, because its tests can share a cluster.
     for (const { moduleId } of modules.filter((module) => !module.ok())) {
       const file = path.relative('.', moduleId).replaceAll(path.sep, '/');
-      console.log(`To repeat with Node.js ${major}: ${settings.join('')}npx vitest run ${file}`);
+      console.log(`To repeat: ${settings.join('')}npx vitest run ${file}`);
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Guards the counts of `quorate bench cost`, against their last recording and against the last release. After an
+ * Guards the counts of `npm run bench -- cost`, against their last recording and against the last release. After an
  * intended change, `GOLDEN_UPDATE=1 npx vitest run test/e2e/cost` renews the recording. It does not renew the release's
  * counts, so small rises cannot add up unnoticed.
  */

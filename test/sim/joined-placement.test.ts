@@ -1,4 +1,4 @@
-/** Checks the layout that `quorate bench scale --placement` measures. */
+/** Checks the layout that `npm run bench -- scale --placement` measures. */
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { DATA_SETS } from '../../bench/scale/data-sets.ts';

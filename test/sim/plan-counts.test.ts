@@ -1,7 +1,7 @@
 /**
- * Checks the answers, rows read and round trips of `quorate bench plans` on small tables, against plan-counts.txt.
+ * Checks the answers, rows read and round trips of `npm run bench -- plans` on small tables, against plan-counts.txt.
  * After an intended change, `GOLDEN_UPDATE=1 npx vitest run test/sim/plan-counts` records them again. If the hash of an
- * answer changes, compare it with PostgreSQL's by running `quorate bench plans --rows 2000`.
+ * answer changes, compare it with PostgreSQL's by running `npm run bench -- plans --rows 2000`.
  */
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';

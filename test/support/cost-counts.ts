@@ -1,4 +1,6 @@
-/** Measures, stores and compares the totals of `quorate bench cost`, for `cost.test.ts` and `release-cost.test.ts`. */
+/**
+ * Measures, stores and compares the totals of `npm run bench -- cost`, for `cost.test.ts` and `release-cost.test.ts`.
+ */
 import fs from 'node:fs';
 import path from 'node:path';
 import { FIGURES, measureCosts } from '../../bench/cost/cost-command.ts';
@@ -23,7 +25,10 @@ export interface Allowance {
 }
 
 export const TOLERANCE_PERCENT = 3;
-/** Counts vary a little between runs. One near the tolerance must not need its allowance in one run and lose it in the next. */
+/**
+ * Counts vary a little between runs. One near the tolerance must not need its allowance in one run and lose it in the
+ * next.
+ */
 const NOISE_PERCENT = 0.5;
 export const RELEASE_RECORD: string = path.join(ROOT, 'test/e2e/release-cost.json');
 

@@ -60,7 +60,8 @@ function installNode(): void {
   unpack(`npm@${NPM_VERSION}`, `${NODE}/node_modules/npm`);
   for (const name of ['npm.cmd', 'npx.cmd'])
     fs.copyFileSync(`${NODE}/node_modules/npm/bin/${name}`, `${NODE}/${name}`);
-  // Wine 8 has this function, but not the placeholders that V8 needs it for. V8 does without if it cannot find the name.
+  // Wine 8 has this function, but not the placeholders that V8 needs it for. V8 does without if it cannot find the
+  // name.
   const executable = fs.readFileSync(`${NODE}/bin/node.exe`, 'latin1');
   fs.writeFileSync(
     `${NODE}/node.exe`,

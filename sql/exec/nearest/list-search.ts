@@ -102,7 +102,7 @@ export class ListSearch {
     return this.#chunks.at(-1)?.rank ?? 0;
   }
 
-  /** The factors give a recall of about 0.99 on word embeddings (`quorate bench vectors --embeddings`). */
+  /** The factors give a recall of about 0.99 on word embeddings (`npm run bench -- vectors --embeddings`). */
   #hasReadEnough(best: BestEntries): boolean {
     const { index, effort, listsMin } = this.request;
     const summary = best.summarize();

@@ -1,5 +1,6 @@
 // Loads a library outside the sandbox of a test runner. Jest's `require` cannot load an ES module, which chevrotain
-// always is, and msgpackr under jsdom. The library's objects then belong to another realm, so they must not reach a test.
+// always is, and msgpackr under jsdom. The library's objects then belong to another realm, so they must not reach a
+// test.
 const vm = require('node:vm');
 
 const host = vm.runInThisContext('globalThis');

@@ -107,7 +107,7 @@ export const FOLDERS: Readonly<Record<string, string>> = {
   'src/testing/explore': "the search through the interleavings of an application's transactions",
   'src/testing/races': "the report of races in an application's transactions",
 
-  bench: '`quorate bench`. Most folders are one subcommand.',
+  bench: '`quorate bench` and `npm run bench`. Most folders are one subcommand.',
   'bench/backup': 'backups and restores',
   'bench/capacity': 'data that is many times larger than memory',
   'bench/console': 'the overhead of an open console',
@@ -134,11 +134,14 @@ export const FOLDERS: Readonly<Record<string, string>> = {
   'bench/vectors': 'the vector index, compared with pgvector',
   'bench/workloads': 'shared workloads',
 
-  'src/bin': 'The `quorate` program, and the loader of its bundles.',
+  'src/bin': 'The `quorate` program, and the entry points of the package and of `npm run bench`.',
   'src/bin/cli': 'the definitions of commands and flags',
   'src/bin/commands': 'the implementations of commands',
 
-  'src/build': 'The build, which makes modules, bundles and license notices.',
+  'src/bin/entries':
+    'the entry points of the two libraries, and what runs before the rest is loaded',
+  'src/build':
+    'What `rolldown.config.ts` adds to the bundle: page assets, license notices and a loader of libraries.',
 
   test: 'The [tests](testing.md), and the tools that maintain generated files.',
   'test/chaos': 'real nodes under faults',

@@ -1,4 +1,6 @@
-/** Tests the simulated CPU of `quorate bench scale` and `bench cost`, and the pgbench scripts that their clients run. */
+/**
+ * Tests the simulated CPU of `npm run bench -- scale` and `bench cost`, and the pgbench scripts that their clients run.
+ */
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../bench/driver/random.ts';
 import type { Session } from '../../../bench/workload.ts';

@@ -1,4 +1,4 @@
-/** Runs each pattern of `quorate bench no-retry` for a few operations, and checks the report's verdicts. */
+/** Runs each pattern of `npm run bench -- no-retry` for a few operations, and checks the report's verdicts. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Sql, Value } from '../../../bench/driver/database.ts';
 import { PatternRun } from '../../../bench/no-retry/pattern.ts';

@@ -1,4 +1,4 @@
-/** Tests `quorate bench results`: its rows, the order of a row's steps, and the pages that it generates. */
+/** Tests `npm run bench -- results`: its rows, the order of a row's steps, and the pages that it generates. */
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';

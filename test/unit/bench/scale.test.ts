@@ -1,4 +1,4 @@
-/** Tests the layouts and the report of `quorate bench scale`, and the split tables of `bench no-retry`. */
+/** Tests the layouts and the report of `npm run bench -- scale`, and the split tables of `bench no-retry`. */
 import { expect, it } from 'vitest';
 import { must } from '../../../base/assert.ts';
 import { SeededRandom } from '../../../bench/driver/random.ts';

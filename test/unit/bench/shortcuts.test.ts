@@ -1,4 +1,4 @@
-/** Tests `quorate bench shortcuts` on a shortcut whose saving is known. */
+/** Tests `npm run bench -- shortcuts` on a shortcut whose saving is known. */
 import process from 'node:process';
 import { expect, it, vi } from 'vitest';
 import { BUSY_WORKLOADS } from '../../../bench/round-trips/busy-costs.ts';
