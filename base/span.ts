@@ -97,12 +97,6 @@ export function readWithin(read: Span, range: Span): Span | undefined {
   return spanContains(range, read.start) ? read : undefined;
 }
 
-/** Returns the parts of a read (a span or an existence check) that lie outside the range. */
-export function readOutside(read: Span, range: Span): Span[] {
-  if (!isExistenceCheck(read)) return spanOutside(read, range);
-  return spanContains(range, read.start) ? [] : [read];
-}
-
 /** Returns whether a read (a span or an existence check) involves any key of the span. */
 export function readTouches(read: Span, span: Span): boolean {
   return isExistenceCheck(read) ? spanContains(span, read.start) : spansOverlap(read, span);

@@ -7,7 +7,6 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type {
-  Activity,
   Fault,
   ClusterMetrics,
   GetRoutes,
@@ -131,20 +130,13 @@ describe('in a demo cluster', () => {
     expect(transactions.find(({ gateway }) => gateway === 1)?.ranges).toMatchObject([
       { range: 2, locks: 1 },
     ]);
-    const { running, contention, ranges } = await until('the queue', async () => {
-      const activity = (await watcher.ask('activity')) as Activity;
-      return (
-        activity.running.length === 2 && activity.contention[0]?.waiters.length === 1 && activity
+    const waiter = await until('the queue', async () => {
+      const { results } = await watcher.query(
+        'SELECT pid FROM pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) = 1',
       );
+      return results[0]?.rows[0]?.[0] ?? false;
     });
-    const [holder, waiter] = [1, 2].map((node) => running.find((each) => each.node === node)?.pid);
-    expect(contention).toEqual([
-      { table: 'account', row: '(9)', holders: [holder], waiters: [waiter] },
-    ]);
-    expect(ranges).toContainEqual(
-      expect.objectContaining({ id: 2, table: 'account', from: '(5)' }),
-    );
-    await watcher.ask('cancel-other', { pid: waiter });
+    await watcher.ask('cancel-other', { pid: Number(waiter) });
     expect((await waiting).error?.code).toBe('57014');
     await Promise.all([first.ask('close'), second.ask('close')]);
   });

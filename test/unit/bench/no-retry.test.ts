@@ -63,7 +63,7 @@ it('the simulator shows that reservations prevent failures, unless they are swit
       return (await run.run(clients, 16)).failed;
     });
   expect(await failures([])).toBe(0);
-  expect(await failures(['write', 'writer', 'reader', 'contention', 'reruns'])).toBeGreaterThan(4);
+  expect(await failures(['written', 'conflicted', 'reruns'])).toBeGreaterThan(4);
 });
 
 it('the retry loop finishes the operations that fail without it', async () => {

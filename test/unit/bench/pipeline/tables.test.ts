@@ -109,7 +109,7 @@ describe('the published chart', () => {
 
   it('has a report that states the real delays', () => {
     const counters = { delayedFrames: 10, delayedFrameMs: 305, delayedSyncs: 4, delayedSyncMs: 5 };
-    const measured = [delayed(measurementOf({ counters }))];
+    const measured = under(60, 'quorate', [measurementOf({ counters })]);
     expect(renderReport(runOf(measured, { settings }))).toContain(
       '61 ms per round trip and 1.25 ms per sync',
     );
