@@ -4,16 +4,15 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { blockageOf } from '../../src/app/admin/blocked-process.ts';
 import { diagnose } from '../../src/app/admin/diagnose.ts';
-import { MAIN, until } from '../support/process-cluster.ts';
+import { until } from '../support/process-cluster.ts';
 
 /** After a line of input, it reads from a named pipe, which blocks like a file on a hung disk. */
 const PROGRAM = `
   import fs from 'node:fs';
-  import { lockDirectory } from '${new URL('../app/host/directory/directory-lock.js', pathToFileURL(MAIN)).href}';
+  import { lockDirectory } from '${new URL('../../src/app/host/directory/directory-lock.ts', import.meta.url).href}';
   globalThis.lock = await lockDirectory(process.argv[1]);
   console.log('locked');
   process.stdin.on('data', () => fs.readSync(fs.openSync(process.argv[2], 'r+'), Buffer.alloc(1)));

@@ -3,7 +3,6 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import { must } from '../../base/assert.ts';
@@ -11,12 +10,12 @@ import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { MAIN, until } from '../support/process-cluster.ts';
 
-const BUILD = new URL('../..', pathToFileURL(MAIN)).href;
+const SOURCES = new URL('../..', import.meta.url).href;
 const PROGRAM = String.raw`
   import fs from 'node:fs';
-  import { isShortage } from '${BUILD}base/env/node/shortage.js';
-  import { LevelEngine } from '${BUILD}storage/engine/level-engine.js';
-  import { readEntries } from '${BUILD}storage/engine/read-entries.js';
+  import { isShortage } from '${SOURCES}base/env/node/shortage.ts';
+  import { LevelEngine } from '${SOURCES}storage/engine/level-engine.ts';
+  import { readEntries } from '${SOURCES}storage/engine/read-entries.ts';
 
   const engine = new LevelEngine(process.argv[1]);
   const put = (...keys) => engine.batch(keys.map((key) => ({ key, value: Buffer.from('v') })), { sync: true });
@@ -58,9 +57,9 @@ it.skipIf(LACKS_PRLIMIT)('reads need no descriptor, and a failed compaction lose
 /** The table cache holds 64 of the 150 tables. Each shortage ends when a read has begun to wait. */
 const UNCACHED_READS = String.raw`
   import fs from 'node:fs';
-  import { SHORTAGE_WAITS } from '${BUILD}base/env/node/shortage.js';
-  import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '${BUILD}storage/engine/level-engine.js';
-  import { readEntries } from '${BUILD}storage/engine/read-entries.js';
+  import { SHORTAGE_WAITS } from '${SOURCES}base/env/node/shortage.ts';
+  import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '${SOURCES}storage/engine/level-engine.ts';
+  import { readEntries } from '${SOURCES}storage/engine/read-entries.ts';
 
   const taken = [];
   const free = () => taken.splice(0).forEach((fd) => fs.closeSync(fd));

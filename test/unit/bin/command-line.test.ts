@@ -71,7 +71,6 @@ describe('command lines of earlier releases', () => {
     ['status --why --http a:1 --why', 'status', { why: true, http: 'a:1' }],
     ['doctor --user u --ca f', 'doctor', { user: 'u', ca: 'f' }],
     ['check -f.jsonl', 'check', {}, ['-f.jsonl']],
-    ['stack', 'stack', {}, []],
     ['sim --seeds 1..3 --trace', 'sim', { seeds: '1..3', seed: undefined, trace: true }],
     ['sim --scenarios', 'sim', { scenarios: true, scenario: undefined, minutes: undefined }],
     [

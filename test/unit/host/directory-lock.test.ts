@@ -7,7 +7,7 @@ import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { lockDirectory } from '../../../src/app/host/directory/directory-lock.ts';
-import { MAIN } from '../../support/process-cluster.ts';
+import { ROOT } from '../../support/project-root.ts';
 
 let dir = '';
 
@@ -43,7 +43,7 @@ const PREFIXES = process.platform === 'linux' ? [[], ['unshare', '-U', '-r', '-n
 it.each(PREFIXES)(
   'is released when its process exits, even if killed (%s ...)',
   async (...prefix) => {
-    const module = path.join(path.dirname(MAIN), '../app/host/directory/directory-lock.js');
+    const module = path.join(ROOT, 'src/app/host/directory/directory-lock.ts');
     const script = `
     import { lockDirectory } from ${JSON.stringify(pathToFileURL(module))};
     const lock = await lockDirectory(${JSON.stringify(dir)});
