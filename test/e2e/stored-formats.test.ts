@@ -205,6 +205,13 @@ async function checkBulkLoad(client: WireClient): Promise<void> {
   ).toBe('7 | changed\n3000 | xxx3000');
 }
 
+/** Checks the table of `format-8` whose rows with large values were changed after the last checkpoint. */
+async function checkLoggedChanges(client: WireClient): Promise<void> {
+  const intact =
+    "SELECT count(*), sum(n), sum(c) FROM released8 WHERE body = repeat('b' || id, 4000)";
+  expect(await rowsOf(client, intact)).toBe('4 | 54 | 20');
+}
+
 /** Checks the dependency graph that is stored since `format-4`. */
 async function checkDependencyGraph(client: WireClient): Promise<void> {
   expect(await rowsOf(client, 'SELECT * FROM quorate_check_catalog()')).toBe('');
@@ -253,6 +260,7 @@ it.each(VERSIONS)('version %i', async (version) => {
   expect(await answers(QUERIES, 'restored')).toBe(await read());
   if (version >= 4) await checkDependencyGraph(client);
   if (version >= 6) await checkMovedPartition(client);
+  if (version === 8) await checkLoggedChanges(client);
   for (let each = 4; each <= version; each++) await checkEmbeddedFunction(client, each);
   expect(await rowsOf(client, "SELECT nextval('tickets')")).toBe('115');
   await client.query(

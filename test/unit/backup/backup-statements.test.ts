@@ -70,10 +70,8 @@ interface Fixture {
 }
 
 /** A fixture must never be regenerated. A new format gets one of its own. */
-async function startWithFixture(format: number) {
-  const packed = fs.readFileSync(
-    new URL(`../../fixtures/backup-${format}.json.br`, import.meta.url),
-  );
+async function startWithFixture(name: string) {
+  const packed = fs.readFileSync(new URL(`../../fixtures/backup-${name}.json.br`, import.meta.url));
   const { objects } = JSON.parse(brotliDecompressSync(packed).toString()) as Fixture;
   const { run, stores } = await start();
   for (const [path, text] of Object.entries(objects))
@@ -82,7 +80,7 @@ async function startWithFixture(format: number) {
 }
 
 it.each(['file:plain', 'file:encrypted'])('restores format 1 from %s', async (location) => {
-  const run = await startWithFixture(1);
+  const run = await startWithFixture('1');
   expect(await run(`VERIFY BACKUP '${location}' WITH (deep)`)).toEqual([
     expect.stringMatching(/^1\|2\|/),
   ]);
@@ -97,8 +95,13 @@ it.each(['file:plain', 'file:encrypted'])('restores format 1 from %s', async (lo
   expect(await run("SELECT has_table_privilege('clerk', 'shop.orders', 'select')")).toEqual(['t']);
 });
 
-it.each(['file:plain', 'file:encrypted'])('restores format 2 from %s', async (location) => {
-  const run = await startWithFixture(2);
+it.each([
+  ['2', 'file:plain'],
+  ['2', 'file:encrypted'],
+  ['2-release-8', 'file:plain'],
+  ['2-release-8', 'file:encrypted'],
+])('restores format %s from %s', async (name, location) => {
+  const run = await startWithFixture(name);
   await run(`VERIFY BACKUP '${location}' WITH (deep)`);
   await run(`RESTORE CLUSTER FROM '${location}'`);
   expect(await run('SELECT * FROM files ORDER BY id')).toEqual([
