@@ -1,6 +1,6 @@
 /**
  * Counts function calls and allocated bytes through V8's inspector, for each function of the server. The simulator, the
- * benchmark and its clients do not count. A function is known by its file, so in a bundle they all count.
+ * benchmark and its clients do not count.
  */
 import type { HeapProfiler, Profiler } from 'node:inspector';
 import { Session } from 'node:inspector';
@@ -19,11 +19,14 @@ type CallTree = Pick<HeapProfiler.SamplingHeapProfileNode, 'callFrame' | 'selfSi
 export const TOTAL = 'total';
 const SAMPLE_BYTES = 1024;
 const SAMPLE_MICROS = 200;
-const NOT_THE_SERVER = /^(bench|src\/app\/(sim|client)|node_modules\/pg-protocol)\//;
+const ROOT_URL = new URL('../../', import.meta.url).href;
+/** The bundle lacks the simulator's hooks. */
+const NOT_THE_SERVER =
+  /^(bench|base\/sim-hooks|src\/app\/(sim|client)|node_modules\/pg-protocol)\//;
 
 /** Returns undefined for Node.js's own modules and V8's builtins. */
 function fileOf(url: string): string | undefined {
-  return /^file:.*\/(?=node_modules\/)(.*)|^file:.*\/dist\/(.*)/.exec(url)?.slice(1).join('');
+  return url.startsWith(ROOT_URL) ? url.slice(ROOT_URL.length) : undefined;
 }
 
 /** The inspector of the own thread replies synchronously. */

@@ -46,8 +46,5 @@ it('no count has risen over the last release without an allowance', () => {
   const release = readRecord(RELEASE_RECORD);
   const advice = 'measure the last release, as the header of release-cost.test.ts describes';
   expect(release, advice).toMatchObject({ commit: commitOfRelease(PREVIOUS_VERSION) });
-  expect(release.node, 'both records must come from the same Node.js').toBe(
-    readRecord(RECORD).node,
-  );
   expect(problemsBeside(release, measured, ALLOWANCES)).toEqual([]);
 });

@@ -1,13 +1,11 @@
 /**
- * Checks that `release-cost.json` has the counts of the last release, by building and measuring that commit. After a new
+ * Checks that `release-cost.json` has the counts of the last release, by measuring that commit. After a new
  * version has started, or `bench/cost` has changed, `MEASURE_RELEASE=1 npx vitest run test/e2e/release-cost` writes the
- * file. Use the version of Node.js that `cost.json` names.
+ * file.
  */
-import { execFile, execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { PREVIOUS_VERSION } from '../../base/version.ts';
 import {
@@ -18,28 +16,16 @@ import {
   writeRecord,
 } from '../support/cost-counts.ts';
 import { ROOT } from '../support/project-root.ts';
-import { commitOfRelease, sourceOf } from '../support/released-program.ts';
+import { commitOfRelease, install, sourceOf } from '../support/released-program.ts';
 
 /** Two measurements of the same code differ by less than this. */
 const REPEATS_WITHIN_PERCENT = 1;
 
-/** Runs the release's own build. The present `bench/cost` replaces the release's, so that both are measured alike. */
-async function buildIn(dir: string, source: Buffer): Promise<void> {
-  execFileSync('tar', ['-x', '-C', dir], { input: source });
-  fs.symlinkSync(path.join(ROOT, 'node_modules'), path.join(dir, 'node_modules'), 'junction');
+/** The present `bench/cost` replaces the release's, so that both are measured alike. */
+function prepare(dir: string, source: Buffer): void {
+  install(source, dir);
   fs.rmSync(path.join(dir, 'bench/cost'), { recursive: true });
   fs.cpSync(path.join(ROOT, 'bench/cost'), path.join(dir, 'bench/cost'), { recursive: true });
-  // The archive has no tests.
-  const config = path.join(dir, 'tsconfig.build.json');
-  const { include } = JSON.parse(fs.readFileSync(config, 'utf8')) as { include: string[] };
-  fs.writeFileSync(
-    config,
-    JSON.stringify({ include: include.filter((each) => !each.startsWith('test/')) }),
-  );
-  const program = `await (await import('./src/build/build.mjs')).buildAll(process.cwd());`;
-  await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program], {
-    cwd: dir,
-  });
 }
 
 it('the recorded counts are those of the last release', { timeout: 900_000 }, async ({ skip }) => {
@@ -48,7 +34,7 @@ it('the recorded counts are those of the last release', { timeout: 900_000 }, as
   // Not in `node_modules`, where the counts would take the simulator for a library of the server.
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-release-'));
   onTestFinished(() => fs.rmSync(dir, { recursive: true, force: true }));
-  await buildIn(dir, source);
+  prepare(dir, source);
   const measured = await measure(dir);
   if (process.env['MEASURE_RELEASE'] === '1') writeRecord(RELEASE_RECORD, { commit, ...measured });
   const recorded = readRecord(RELEASE_RECORD);

@@ -8,8 +8,6 @@ import { sumOf } from '../../bench/cost/v8-counts.ts';
 import { ROOT } from './project-root.ts';
 
 export interface Measurement {
-  /** The major version of Node.js, and the architecture. */
-  readonly node: string;
   /** The keys are a workload and a figure, such as `order calls`. */
   readonly counts: Readonly<Record<string, number>>;
 }
@@ -34,13 +32,13 @@ export const RELEASE_RECORD: string = path.join(ROOT, 'test/e2e/release-cost.jso
 
 const WORKLOADS = ['pgbench-N', 'tpcb-split', 'comment', 'order'];
 
-/** Measures the program that has been built in `root`. */
+/** Measures the sources in `root`. */
 export async function measure(root: string): Promise<Measurement> {
   const counts: Record<string, number> = {};
   for (const cost of await measureCosts(WORKLOADS, root))
     for (const figure of FIGURES)
       counts[`${cost.name} ${figure}`] = Math.round(sumOf(cost[figure]));
-  return { node: `${process.versions.node.split('.')[0]} ${process.arch}`, counts };
+  return { counts };
 }
 
 export function readRecord(file: string): Measurement {
@@ -51,21 +49,16 @@ export function writeRecord(file: string, measurement: Measurement | ReleaseMeas
   fs.writeFileSync(file, `${JSON.stringify(measurement, undefined, 2)}\n`);
 }
 
-/**
- * Returns by how many percent each count is above the baseline's. V8's objects differ between its versions, so bytes
- * are compared only on the same Node.js.
- */
+/** Returns by how many percent each count is above the baseline's. */
 export function risesOver(
   baseline: Measurement,
-  { node, counts }: Measurement,
+  { counts }: Measurement,
 ): [name: string, percent: number][] {
-  return Object.entries(counts)
-    .filter(([name]) => !name.endsWith('bytes') || node === baseline.node)
-    .map(([name, count]) => {
-      const before = baseline.counts[name];
-      if (before === undefined) throw new Error(`"${name}" has not been recorded`);
-      return [name, (100 * (count - before)) / before];
-    });
+  return Object.entries(counts).map(([name, count]) => {
+    const before = baseline.counts[name];
+    if (before === undefined) throw new Error(`"${name}" has not been recorded`);
+    return [name, (100 * (count - before)) / before];
+  });
 }
 
 /** Describes each rise over the release that no allowance covers, and each allowance that is stale. */

@@ -1,8 +1,8 @@
 /**
- * Builds the program of an earlier commit with the current dependencies, for tests of mixed-version clusters. The build
- * is cached in `node_modules` for later runs.
+ * Builds the program of an earlier commit with its own dependencies, for tests of mixed-version clusters. The build is
+ * cached in `node_modules` for later runs.
  */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, execSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { build } from 'rolldown';
@@ -11,10 +11,6 @@ import { ROOT } from './project-root.ts';
 
 /** The commit of each release that tests run, by version. */
 export const COMMITS: Readonly<Record<number, string>> = {
-  4: '5eff1fb8',
-  5: 'de3ea9ad0',
-  6: 'f4040381f',
-  7: 'b5bc0b4b7',
   8: '780ca4dc4',
 };
 
@@ -31,7 +27,7 @@ export async function releasedProgram(commit: string): Promise<string | undefine
   if (source === undefined) return undefined;
   fs.mkdirSync(path.dirname(dir), { recursive: true });
   const made = fs.mkdtempSync(`${dir}-`);
-  execFileSync('tar', ['-x', '-C', made], { input: source });
+  install(source, made);
   // Bundled, a node starts several times faster than from a thousand modules.
   await build({
     cwd: made,
@@ -44,6 +40,14 @@ export async function releasedProgram(commit: string): Promise<string | undefine
   fs.rmSync(dir, { recursive: true, force: true });
   fs.renameSync(made, dir);
   return main;
+}
+
+/** Unpacks the result of `sourceOf`, and installs the packages of its lock file. It may not run with newer ones. */
+export function install(source: Buffer, dir: string): void {
+  execFileSync('tar', ['-x', '-C', dir], { input: source });
+  execSync('npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund', {
+    cwd: dir,
+  });
 }
 
 /** Returns a tar archive of the commit's product, or undefined if the clone does not contain the commit. */

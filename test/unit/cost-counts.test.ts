@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { problemsBeside } from '../support/cost-counts.ts';
 
-const RELEASE = { node: '20 x64', counts: { 'order bytes': 1000 } };
+const RELEASE = { counts: { 'order bytes': 1000 } };
 
 it.each([
   [500, undefined, undefined],
@@ -16,11 +16,7 @@ it.each([
 ])('judges %i against 1000, with an allowance of %s percent', (count, percent, problem) => {
   const allowances =
     percent === undefined ? {} : { 'order bytes': { percent, reason: 'a new check' } };
-  const problems = problemsBeside(
-    RELEASE,
-    { node: '20 x64', counts: { 'order bytes': count } },
-    allowances,
-  );
+  const problems = problemsBeside(RELEASE, { counts: { 'order bytes': count } }, allowances);
   expect(problems).toEqual(problem === undefined ? [] : [expect.stringContaining(problem)]);
 });
 
@@ -29,19 +25,14 @@ it('refuses an allowance without a reason or a count', () => {
     'order bytes': { percent: 6, reason: '' },
     'gone calls': { percent: 6, reason: 'old' },
   };
-  expect(
-    problemsBeside(RELEASE, { node: '20 x64', counts: { 'order bytes': 1050 } }, allowances),
-  ).toEqual([
+  expect(problemsBeside(RELEASE, { counts: { 'order bytes': 1050 } }, allowances)).toEqual([
     expect.stringContaining('"gone calls" is not measured'),
     expect.stringContaining('give its allowance a reason'),
   ]);
 });
 
-it('does not compare bytes across versions of Node.js, and refuses a count that the release lacks', () => {
-  expect(problemsBeside(RELEASE, { node: '26 x64', counts: { 'order bytes': 2000 } }, {})).toEqual(
-    [],
+it('refuses a count that the release lacks', () => {
+  expect(() => problemsBeside(RELEASE, { counts: { 'order calls': 1 } }, {})).toThrow(
+    'has not been recorded',
   );
-  expect(() =>
-    problemsBeside(RELEASE, { node: '26 x64', counts: { 'order calls': 1 } }, {}),
-  ).toThrow('has not been recorded');
 });
