@@ -239,7 +239,6 @@ export class BindContext {
     this.#statement = statement;
     this.checkerOf = options.checkerOf;
     this.notes = options.notes;
-    this.observer = options.notes?.observer;
     this.top = options.top;
     this.longLists = options.longLists;
     this.variables = options.variables;

@@ -5,7 +5,6 @@
 import { notSupported, internalError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
-import { OLDEST_PEER_VERSION } from '../../base/version.ts';
 
 export function noSession(): never {
   throw internalError('an expression that needs a session was evaluated without one');
@@ -18,7 +17,6 @@ export const FOLD_CONTEXT: EvalContext = {
   transactionMicros: 0n,
   statementMicros: 0n,
   serverStartMicros: 0n,
-  clusterVersion: OLDEST_PEER_VERSION,
   objectNames: {
     nameOf: noSession,
     // Called only to validate a literal. The real OID is looked up when the expression runs.

@@ -117,7 +117,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   /** Replaces the result of `rolesInTxn`, and locks the roles descriptor until the transaction ends. */
   *writeRoles(roles: RolesDescriptor): Steps<void> {
     const { roleDependencies } = this.catalog;
-    yield* requireStorable(this, yield* this.catalog.roles(), roles);
+    requireStorable(this.ports.clusterVersion(), yield* this.catalog.roles(), roles);
     if (roleDependencies.hasPendingConditions) roleDependencies.replayOn(yield* this.lockedRoles());
     yield* this.#writeLocked(roles);
   }
@@ -127,7 +127,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const { catalog } = this.ports;
     const roles = yield* this.roles();
     const edited = edit(roles);
-    yield* requireStorable(this, roles, edited);
+    requireStorable(this.ports.clusterVersion(), roles, edited);
     if (edited === roles) {
       this.dependOn(roles, `unchanged ${this.ports.uniqueInt()}`, (now) => edit(now) === now);
       return;
@@ -231,7 +231,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     // moves the snapshot past them.
     const fence = { tableId, version, keepsReads, skipsLock, reusesLock, isNew };
     yield* wait(txn.bumpFence(fence, lock));
-    yield* requireStorable(this, before, descriptor);
+    requireStorable(this.ports.clusterVersion(), before, descriptor);
     const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);
     this.ports.journal?.writes.push({ before, after });

@@ -164,8 +164,6 @@ interface TransactionContext {
 
 /** Monitoring and administration of the node and its other sessions. */
 export interface ServerContext {
-  /** Determines which values may be stored. */
-  readonly clusterVersion: number;
   /** The result of `version()`. It starts with `PostgreSQL 15`. */
   readonly versionText: string;
   /** Returns the process ids of the sessions that block the session `pid`. */

@@ -9,7 +9,6 @@ import { programTriggers } from '../session/run/program-triggers.ts';
 export function programHost({ databases, kv, env, usage, callRunner }: SharedState): ProgramHost {
   const { signal } = new AbortController();
   return {
-    clusterVersion: () => kv.clusterVersion(),
     cached: (id) => databases.cachedStateWith(id)?.catalogCache.byStorageId(id),
     load: async (id) => {
       const found = await run(newestAnywhere(kv, id, signal));

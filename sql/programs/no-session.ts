@@ -42,10 +42,8 @@ class ClockContext implements ProgramClock {
   readonly statementMicros: bigint;
   readonly timeZone: TimeZone;
   readonly offloader: Offloader | undefined;
-  readonly clusterVersion: number;
 
-  constructor(clock: ProgramClock, offloader: Offloader | undefined, clusterVersion: number) {
-    this.clusterVersion = clusterVersion;
+  constructor(clock: ProgramClock, offloader: Offloader | undefined) {
     this.transactionMicros = clock.transactionMicros;
     this.statementMicros = clock.statementMicros;
     this.timeZone = clock.timeZone;
@@ -60,14 +58,9 @@ const REFUSING_OFFLOADER = leaderContext().offloader;
  * Returns the evaluation context of a row program, with a copy of `clock`. If sessions offload costly calls, such a
  * call fails the program.
  */
-export function programContext(
-  clock: ProgramClock,
-  offloads: boolean,
-  clusterVersion: number,
-): EvalContext {
+export function programContext(clock: ProgramClock, offloads: boolean): EvalContext {
   return new ClockContext(
     clock,
     offloads ? REFUSING_OFFLOADER : undefined,
-    clusterVersion,
   ) as ProgramClock as EvalContext;
 }

@@ -46,7 +46,6 @@ export interface ProgramHost {
   readonly countScans: ChangeArguments['countScans'];
   /** True if sessions offload costly calls. Such a call then makes a program fail here. */
   readonly offloads: boolean;
-  clusterVersion(): number;
 }
 
 /** Stops a program that needs another version of a table than the node has cached. */
@@ -110,7 +109,7 @@ export class ProgramServer {
     if (clock === undefined) return false;
     const compiled = known ?? this.#compile(received);
     const { table, change } = compiled;
-    const ctx = programContext(clock, this.#host.offloads, this.#host.clusterVersion());
+    const ctx = programContext(clock, this.#host.offloads);
     const args: ChangeArguments = {
       frame: { execution: undefined, parameters, ctx, outer: NO_ROW, memo: NO_MEMO },
       key: received.key,
@@ -132,7 +131,7 @@ export class ProgramServer {
     if (rowBytes(row) > RESULT_BYTES_MAX.value) return false;
     out.reset();
     writeRow(out, row);
-    // One more byte says that an upsert has updated its row. A gateway of version 6 ignores it.
+    // One more byte says that an upsert has updated its row.
     if (hasMetConflict) out.u8(1);
     return out.take();
   }

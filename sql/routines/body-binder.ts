@@ -1,10 +1,9 @@
 /**
- * Binds a routine's body without running it, so that an observer sees the overloads and casts that it uses. Statements
- * are bound one by one, in the order of the text. A `record` variable has the type of its preceding assignment.
+ * Binds a routine's body without running it, in order to find the names that do not resolve. Statements are bound one
+ * by one, in the order of the text. A `record` variable has the type of its preceding assignment.
  * Binding leaves a statement at the first name or type that is known only at run time, and goes on with the next one.
  */
 import { must } from '../../base/assert.ts';
-import type { RoutineCall } from '../algebra/routine-call.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import { statementsOf } from '../binder/calls/inlining.ts';
@@ -13,12 +12,12 @@ import { bindChange } from '../binder/changes/any-change.ts';
 import { bindVariableType } from '../binder/declared-types.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
-import type { QueryNotes } from '../binder/queries/query-notes.ts';
+import { QueryNotes } from '../binder/queries/query-notes.ts';
 import { bindQuery, bindTopQuery } from '../binder/queries/query.ts';
 import { Scope } from '../binder/scope.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
-import type { RoutineDescriptor, TriggerDescriptor } from '../catalog/routines/routines.ts';
-import { isInput, isPolymorphic, isTriggerFunction } from '../catalog/routines/routines.ts';
+import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { isInput, isPolymorphic } from '../catalog/routines/routines.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { checkerOf } from '../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
@@ -42,15 +41,9 @@ import { initialVariables, parameterNames } from './initial-variables.ts';
 import { TrackedVariables } from './site.ts';
 import { typeOfTarget } from './targets.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { BOOL, INT4, NAME, OID, RECORD, TEXT } from '../types/sql-type.ts';
+import { BOOL, INT4, RECORD, TEXT } from '../types/sql-type.ts';
 import { isCollatable } from '../types/text/collation.ts';
 import { arrayOf } from '../types/type-registry.ts';
-
-/** A trigger that calls the routine, with the type of its NEW and OLD. */
-export interface TriggerUse {
-  readonly trigger: TriggerDescriptor;
-  readonly row: SqlType;
-}
 
 /** Returns undefined for an invalid text, such as a body that was stored without being checked. */
 export function unlessInvalid<T>(work: () => T, errors?: SqlError[]): T | undefined {
@@ -76,41 +69,23 @@ export class BodyBinder {
   /** The reasons for which statements and expressions could not be bound. */
   readonly errors: SqlError[] = [];
   readonly #routine: RoutineDescriptor;
-  readonly #call: Pick<RoutineCall, 'types' | 'result'>;
   readonly #catalog: CatalogNames;
-  readonly #newNotes: () => QueryNotes;
   /** The types of the variables, by slot. The array has a hole where a type is unknown. */
   readonly #types: SqlType[] = [];
   /** The slots of the variables that are declared as `record`. */
   readonly #records = new Set<number>();
   /** The row type of each cursor, by slot. */
   readonly #cursors = new Map<number, SqlType | undefined>();
-  /** The slot of each transition table, by name. */
-  readonly #tables = new Map<string, number>();
   #conflict: TrackedVariables['conflict'] = 'use_column';
 
-  /**
-   * Each statement gets its own notes, because column ids are distinct only within a statement. Without `call`, the
-   * parameters have their declared types.
-   */
-  constructor(
-    routine: RoutineDescriptor,
-    catalog: CatalogNames,
-    newNotes: () => QueryNotes,
-    call?: RoutineCall,
-  ) {
-    this.#call = call ?? {
-      types: routine.parameters.map(({ type }) => type),
-      result: routine.result,
-    };
+  constructor(routine: RoutineDescriptor, catalog: CatalogNames) {
     this.#routine = routine;
     this.#catalog = catalog;
-    this.#newNotes = newNotes;
   }
 
-  bind(use?: TriggerUse): void {
+  bind(): void {
     const routine = this.#routine;
-    const { types, result } = this.#call;
+    const types = routine.parameters.map(({ type }) => type);
     if (routine.language === 'sql') {
       const inputs = routine.parameters.filter(isInput);
       inputs.forEach((each, slot) => this.#declare(slot, types[routine.parameters.indexOf(each)]));
@@ -118,23 +93,12 @@ export class BodyBinder {
       for (const statement of statementsOf(routine)) this.#row({ ...statement, names });
       return;
     }
-    const given = isTriggerFunction(routine)
-      ? this.#triggerTypes(use)
-      : initialVariables(routine).map((_, slot) => types[slot] ?? TEXT);
+    const given = initialVariables(routine).map((_, slot) => types[slot] ?? TEXT);
     // FOUND and `$0` follow the initial variables.
-    [...given, BOOL, result].forEach((type, slot) => this.#declare(slot, type));
+    [...given, BOOL, routine.result].forEach((type, slot) => this.#declare(slot, type));
     const { block, conflict = 'use_column' } = bodyOf(routine);
     this.#conflict = conflict;
     this.#visit(block);
-  }
-
-  /** Returns the types of `TRIGGER_VARIABLES`, and registers the transition tables. */
-  #triggerTypes(use: TriggerUse | undefined): (SqlType | undefined)[] {
-    const row = use?.row ?? RECORD;
-    const named = [row, row, NAME, TEXT, TEXT, TEXT, OID, NAME, NAME, NAME, INT4, arrayOf(TEXT)];
-    for (const name of [use?.trigger.oldTable, use?.trigger.newTable])
-      if (name !== undefined) this.#tables.set(name, named.length);
-    return [...named, arrayOf(row), arrayOf(row)];
   }
 
   #visit(part: unknown): void {
@@ -195,7 +159,7 @@ export class BodyBinder {
 
   #declaration({ variable, type: written, collation: clause, value }: Declaration): void {
     const type = unlessInvalid(() => this.#declaredType(variable.name, written));
-    const ofCall = this.#call.types.find((each) => each.collation)?.collation;
+    const ofCall = this.#routine.parameters.find((each) => each.type.collation)?.type.collation;
     const collation = (clause && this.#value(clause)?.collation) ?? type?.collation ?? ofCall;
     this.#declare(
       variable.slot,
@@ -279,7 +243,7 @@ export class BodyBinder {
   }
 
   #context({ text, names }: Pick<Sql, 'text' | 'names'>, clause?: WithClause): BindContext {
-    const state = { types: this.#types, tables: this.#tables, namesIn: undefined };
+    const state = { types: this.#types, tables: new Map<string, number>(), namesIn: undefined };
     return new BindContext({
       text,
       catalog: this.#catalog,
@@ -288,7 +252,7 @@ export class BodyBinder {
       evalContext: FOLD_CONTEXT,
       bindQuery,
       checkerOf,
-      notes: this.#newNotes(),
+      notes: new QueryNotes(),
       top: { clause, bindChange },
     });
   }

@@ -2,8 +2,8 @@
  * `npm run releases` regenerates data/registries.json from the history: what each release that may run beside this one
  * has in its registries and its stored types. test/unit/sql/additions.test.ts compares this tree with it.
  */
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
@@ -11,13 +11,12 @@ import { must } from '../../base/assert.ts';
 import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import { writeFormatted } from '../support/formatted-file.ts';
 import { ROOT } from '../support/project-root.ts';
-import { commitOfRelease, sourceOf } from '../support/released-program.ts';
+import { commitOfRelease, install, sourceOf } from '../support/released-program.ts';
 import type { Registries } from './registries.ts';
 import { builtInsOf } from './registries.ts';
 import { storedFieldsOf } from './stored-fields.ts';
 
 const MODULES = [
-  'catalog/system/system-table',
   'compile/fold-context',
   'extensions/all-extensions',
   'functions/aggregates/aggregates',
@@ -31,11 +30,10 @@ const MODULES = [
 ];
 
 async function namesIn(commit: string): Promise<Record<string, string[]>> {
-  // Below `node_modules`, the sources find the current dependencies.
-  const dir = fs.mkdtempSync(path.join(ROOT, 'node_modules', 'release-'));
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-release-'));
   try {
     const source = must(sourceOf(commit), `the clone does not contain commit ${commit}`);
-    execFileSync('tar', ['-x', '-C', dir], { input: source });
+    install(source, dir);
     const paths = MODULES.map((name) => `./sql/${name}.ts`);
     const lines = paths.map((each) => `export * from '${each}';`);
     fs.writeFileSync(path.join(dir, 'registries.ts'), lines.join('\n'));

@@ -2,7 +2,6 @@
  * Lists the built-in objects of a release, named as in sql/catalog/releases/additions.ts. The registries are passed in,
  * because they may be those of an earlier commit.
  */
-import type * as SystemTables from '../../sql/catalog/system/system-table.ts';
 import type * as Extensions from '../../sql/extensions/all-extensions.ts';
 import type * as Aggregates from '../../sql/functions/aggregates/aggregates.ts';
 import type * as Operators from '../../sql/functions/operators/operator-table.ts';
@@ -16,8 +15,7 @@ import type { SqlType } from '../../sql/types/sql-type.ts';
 import type * as Types from '../../sql/types/type-registry.ts';
 import { castName, signatureName } from '../../sql/catalog/releases/addition-names.ts';
 
-export type Registries = Pick<typeof SystemTables, 'systemRelations'> &
-  Pick<typeof Extensions, 'EXTENSIONS'> &
+export type Registries = Pick<typeof Extensions, 'EXTENSIONS'> &
   Pick<typeof Aggregates, 'aggregateSignatures'> &
   Pick<typeof Operators, 'operatorTable'> &
   Pick<typeof Functions, 'functionSignatures'> &
@@ -37,7 +35,6 @@ export function builtInsOf(registries: Registries): Record<string, string[]> {
   const { catalogNameOf: nameOf } = registries;
   const { binary, unary } = registries.operatorTable();
   const types = [...registries.allTypes()].filter(({ name }) => name !== 'array');
-  const relations = registries.systemRelations();
   return {
     function: [
       ...registries.functionSignatures(),
@@ -49,8 +46,6 @@ export function builtInsOf(registries: Registries): Record<string, string[]> {
       .map((each) => signatureName(each.symbol, each, nameOf)),
     cast: [...registries.listedCasts(types)].map(({ cast }) => castName(cast, nameOf)),
     type: types.map((type) => nameOf(type)),
-    relation: relations.map(({ schema, name }) => `${schema}.${name}`),
-    column: relations.flatMap(({ name, columns }) => columns.map((each) => `${name}.${each.name}`)),
     setting: registries.ALL_SETTINGS.map(({ name }) => name),
     extension: [...registries.EXTENSIONS.keys()],
     input: types.flatMap((type) => inputsOf(registries, type)),

@@ -166,7 +166,6 @@ function bindArguments(
   });
   const collated = types.map((type) => withCollationOf(ctx, type, values));
   const bound = { ...call, types: collated, isInPolicy: ctx.isInPolicy, asOf: ctx.asOf };
-  ctx.observer?.routine(bound);
   return { call: bound, args, places };
 }
 

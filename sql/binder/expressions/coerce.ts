@@ -191,7 +191,6 @@ function coerceUnknown(
   const cast = findCast(UNKNOWN, to, context);
   if (cast === undefined) throw datatypeMismatch(`cannot convert to ${formatType(to)}`);
   const value = scalar.kind === 'constant' ? scalar.value : null;
-  if (typeof value === 'string') ctx.observer?.literal(to, value);
   if (to.oid === REGCLASS.oid && typeof value === 'string') {
     const relation = relationOfLiteral(ctx, value, position);
     if (relation !== undefined) return constant(to, relation.id);

@@ -217,7 +217,6 @@ export function collatedOperator(
 ): { readonly operator: BinaryOperator; readonly operands: readonly [Scalar, Scalar] } {
   const { symbol, leftType, rightType } = operator;
   if (!holdsText(leftType) || !holdsText(rightType)) return { operator, operands };
-  observeCollation(ctx, symbol, operands);
   const isContainment = leftType.name === 'array' && ['@>', '<@', '&&'].includes(symbol);
   if (!COMPARISONS.has(symbol) && !isContainment) {
     const impl = refusal(ctx, symbol, operands);
@@ -240,7 +239,6 @@ export function collatedFunction(
   fn: ResolvedFunction,
   args: readonly Scalar[],
 ): ResolvedFunction {
-  observeCollation(ctx, fn.name, args);
   if (dependsOnCollation(fn)) {
     const { collation: own } = merge(ctx, args);
     const collation = own === undefined || isDefaultCollation(own) ? ctx.defaultCollation : own;
@@ -272,17 +270,12 @@ export function collatedSetCall(
   fn: SetCallRel['fn'],
   args: readonly Scalar[],
 ): SetCallRel {
-  observeCollation(ctx, fn.name, args);
   const column = ctx.newColumn(name, withCollationOf(ctx, fn.resultType, args));
   const collation = fn.name === 'string_to_table' ? equalityCollation(ctx, args) : undefined;
   if (collation?.isNondeterministic === true)
     return { column, fn: setFunctionInCollation(fn, collation), args };
   const rows = fn.routine === undefined ? refusal(ctx, fn.name, args) : undefined;
   return { column, fn: rows === undefined ? fn : { ...fn, rows }, args };
-}
-
-export function observeCollation(ctx: BindContext, name: string, args: readonly Scalar[]): void {
-  ctx.observer?.collated(name, merge(ctx, args).collation ?? ctx.defaultCollation ?? C_ORDER);
 }
 
 function refusal(

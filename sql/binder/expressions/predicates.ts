@@ -47,7 +47,7 @@ import type { Work } from '../../../base/work.ts';
 import { withDomainChecks } from './domain-values.ts';
 import { boundAhead, isLiteral } from './long-lists.ts';
 import { withCollation } from '../../algebra/collated.ts';
-import { comparedBy, equalityCollation, collatedFunction, observeCollation } from './collations.ts';
+import { comparedBy, equalityCollation, collatedFunction } from './collations.ts';
 
 export function and(operands: readonly Scalar[]): Scalar {
   return logical('and', operands);
@@ -300,7 +300,6 @@ export function bindLike(binder: ExprBinder, expr: Like): Scalar {
     left.scalar.type.name === 'bpchar' ? left.scalar : coerceArgument(ctx, left, type);
   const args = [right, binder.placed(expr.escape)];
   ctx.observer?.call('operator', symbol, [type, type]);
-  observeCollation(ctx, symbol, [subject, right.scalar]);
   return not(
     {
       kind: 'call',

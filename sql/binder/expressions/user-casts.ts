@@ -38,6 +38,5 @@ export function applyUserCast(
   if (routine?.kind !== 'routine') return undefined;
   ctx.catalog.dependOn?.(routine);
   const call = { routine, types: [from], result: type };
-  ctx.observer?.routine(call);
   return routineScalar(ctx, call, [value]);
 }

@@ -322,7 +322,6 @@ function withComputedColumns(
   const xmin = catalogXminOf(ctx, scan);
   if (xmin !== undefined) {
     const column = ctx.newColumn('xmin', xmin.type);
-    ctx.notes?.catalogXmin(column);
     added.push({ column, expr: xmin });
   }
   if (added.length === 0) return { rel: scan, hidden: [] };

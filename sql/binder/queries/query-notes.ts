@@ -36,7 +36,6 @@ import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { ConfigurationDescriptor } from '../../catalog/types/search-objects.ts';
 import type { Scope, ScopeColumn } from '../scope.ts';
 import { keyName } from '../../catalog/namespaces.ts';
-import type { BuiltInObserver } from '../built-in-observer.ts';
 
 /** A field of a user-defined row type that an expression reads. */
 export interface FieldUse {
@@ -69,7 +68,6 @@ export class QueryNotes {
     readonly columns: readonly RelColumn[];
   }[] = [];
   readonly #needed = new Set<ColumnId>();
-  readonly #catalogXmins: ColumnId[] = [];
   readonly #types = new Map<number, UserTypeName>();
   readonly #routines = new Map<number, RoutineDescriptor>();
   readonly #configurations = new Map<number, ConfigurationDescriptor>();
@@ -86,10 +84,8 @@ export class QueryNotes {
 
   /** The name that qualifies parameters, if the text is a routine's body. */
   readonly #label: string | undefined;
-  readonly observer: BuiltInObserver | undefined;
 
-  constructor(label?: string, observer?: BuiltInObserver) {
-    this.observer = observer;
+  constructor(label?: string) {
     this.#label = label;
   }
 
@@ -313,26 +309,6 @@ export class QueryNotes {
       });
     }
     return [...uses.values(), ...types, ...fields.values()];
-  }
-
-  /** Returns the system relations that the text reads, with the names of the columns that it needs. */
-  systemReads(): { readonly relation: RelationDescriptor; readonly columns: readonly string[] }[] {
-    return this.#relations
-      .filter(({ relation }) => isSystemRelation(relation))
-      .map(({ relation, columns }) => ({
-        relation,
-        columns: columnsByName(relation)
-          .filter((_, i) => this.#needed.has(must(columns[i]).id))
-          .map(({ name }) => name),
-      }));
-  }
-
-  catalogXmin(column: RelColumn): void {
-    this.#catalogXmins.push(column.id);
-  }
-
-  get readsCatalogXmin(): boolean {
-    return this.#catalogXmins.some((id) => this.#needed.has(id));
   }
 
   #namedBy(expr: Expr): RelationDescriptor | undefined {

@@ -1,7 +1,7 @@
 /**
- * What each release has added to the registries and to the stored types, since `OLDEST_PEER_VERSION`. A definition that
- * uses an entry cannot be stored below that cluster version (sql/ddl/upgrade). test/unit/sql/additions.test.ts fails
- * for anything that an earlier release lacks and that is missing here.
+ * What each release has added to the registries and to the stored types, since `OLDEST_PEER_VERSION`. Below that cluster
+ * version, sql/ddl/upgrade keeps an entry out of descriptors. test/unit/sql/additions.test.ts fails for
+ * anything that an earlier release lacks and that is missing here.
  */
 import { lazy } from '../../../base/lazy.ts';
 import type { Addition } from '../../errors/upgraded.ts';
@@ -21,9 +21,6 @@ interface Release {
   readonly operator?: Names;
   readonly cast?: Names;
   readonly type?: Names;
-  /** System relations as `schema.name`, and their columns as `name.column`. */
-  readonly relation?: Names;
-  readonly column?: Names;
   readonly setting?: Names;
   readonly extension?: Names;
   /** The fields of descriptors. */
@@ -34,21 +31,13 @@ interface Release {
 
 export type Registry = keyof Release;
 
-const RELEASE_8: Release = {
-  function: 'oidvectortypes',
-  column: 'pg_stat_activity.reservation_reason',
-  setting: 'historical_copies',
-};
-
-/** No registry lists system columns. */
-export const CATALOG_XMIN: Addition = { what: 'column xmin of a system catalog', since: 8 };
-
-export const SETTINGS_UPDATE: Addition = { what: 'UPDATE of pg_settings', since: 8 };
+/** What each release above `OLDEST_PEER_VERSION` has added, by its version. */
+const RELEASES: ReadonlyMap<number, Release> = new Map([[9, {}]]);
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();
-  for (const [since, release] of [[8, RELEASE_8]] as const) {
+  for (const [since, release] of RELEASES) {
     for (const [registry, listed] of Object.entries(release) as [Registry, Names | Fields][]) {
       const byName = all.getOrInsertComputed(registry, () => new Map<string, Addition>());
       const entries =

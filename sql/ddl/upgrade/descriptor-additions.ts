@@ -1,8 +1,5 @@
-/** Finds the additions in the structure of a descriptor: its fields, types, settings and values. */
+/** Finds the additions in the structure of a descriptor: its fields, types and settings. */
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Bound, PartitionKey } from '../../catalog/partitions/inheritance.ts';
-import { decodeBoundValue, typesOfKey } from '../../catalog/partitions/partition-map.ts';
-import { addedValueFinder } from '../../catalog/releases/added-values.ts';
 import { additionOf, fieldAdditions, visitObjects } from '../../catalog/releases/additions.ts';
 import type { RoleSettings } from '../../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
@@ -11,12 +8,12 @@ import type { Addition } from '../../errors/upgraded.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { hasTypeDefinition } from '../../types/sql-type.ts';
 import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
-import { namedCallAddition, overloadAddition } from './built-in-additions.ts';
+import { overloadAddition } from './expression-additions.ts';
 
 type Found = (Addition | undefined)[];
 
-export function descriptorAdditions(descriptor: Descriptor, clusterVersion: number): Addition[] {
-  const found = ofKind(descriptor, clusterVersion);
+export function descriptorAdditions(descriptor: Descriptor): Addition[] {
+  const found = ofKind(descriptor);
   visitObjects(descriptor, (node, holder) => {
     found.push(...fieldAdditions('field', node, holder));
     if ('oid' in node && 'modifier' in node) found.push(ofType(node as SqlType));
@@ -25,10 +22,10 @@ export function descriptorAdditions(descriptor: Descriptor, clusterVersion: numb
   return found.filter((each) => each !== undefined);
 }
 
-function ofKind(descriptor: Descriptor, clusterVersion: number): Found {
+function ofKind(descriptor: Descriptor): Found {
   switch (descriptor.kind) {
     case 'table':
-      return ofTable(descriptor, clusterVersion);
+      return ofTable(descriptor);
     case 'routine':
       return ofRoutine(descriptor);
     default:
@@ -48,36 +45,13 @@ function ofSetting(setting: string): Addition | undefined {
 function ofRoutine({ settings, aggregate, operator, cast }: RoutineDescriptor): Found {
   const callees = [aggregate?.step, aggregate?.final, operator, cast?.by].map((callee) => {
     const builtIn = callee?.name === undefined ? undefined : functionWithOid(callee.oid);
-    if (builtIn === undefined) return undefined;
-    const types = builtIn.argTypes.flatMap((oid) => typeOfOid(oid) ?? []);
-    return (
-      namedCallAddition(builtIn.name, builtIn.argTypes.length) ??
-      overloadAddition('function', builtIn.name, types)
-    );
+    const types = builtIn?.argTypes.flatMap((oid) => typeOfOid(oid) ?? []) ?? [];
+    return builtIn && overloadAddition('function', builtIn.name, types);
   });
   return [...callees, ...settings.map(([name]) => additionOf('setting', name))];
 }
 
-function ofTable(table: TableDescriptor, clusterVersion: number): Found {
-  const { columns, family } = table;
-  const ofBound = (key: PartitionKey | undefined, bound: Bound | undefined): Found => {
-    if (key === undefined || bound === undefined) return [];
-    return typesOfKey(table, key).flatMap((type, i) => {
-      const find = addedValueFinder(type, clusterVersion);
-      return find ? valuesOf(bound, i).map((each) => find(decodeBoundValue(type, each))) : [];
-    });
-  };
-  return [
-    ...columns.map(({ type, missing }) => addedValueFinder(type, clusterVersion)?.(missing)),
-    ...(family?.children ?? []).flatMap(({ bound }) => ofBound(family?.key, bound)),
-    // A storage parameter with the name of a setting was added together with it.
-    ...Object.keys(table.parameters ?? {}).map(ofSetting),
-  ];
-}
-
-/** Returns the encoded values that a bound has for one column of the key. */
-function valuesOf(bound: Bound, column: number): readonly string[] {
-  if (bound.kind === 'list') return bound.values;
-  const ends = bound.kind === 'range' ? [bound.from[column], bound.to[column]] : [];
-  return ends.flatMap((end) => (typeof end === 'object' ? end.value : []));
+function ofTable({ parameters = {} }: TableDescriptor): Found {
+  // A storage parameter with the name of a setting was added together with it.
+  return Object.keys(parameters).map(ofSetting);
 }

@@ -1,49 +1,36 @@
 /**
  * The check on every descriptor that is written. Until an upgrade is finalized, any node may run the older release, so
- * a descriptor must not gain anything that this release has added (sql/catalog/releases). What it already has may stay,
- * so that the object can still be altered and repaired. RESTORE needs no check, because it refuses a backup of a higher
- * cluster version.
+ * a descriptor must not gain an addition (sql/catalog/releases) that makes that release misread it or its table. What it
+ * already has may stay, so that the object can still be altered and repaired.
+ *
+ * Other stored SQL, such as a view or a routine's body, is not checked. On an older node it behaves like the same text
+ * in a query. RESTORE needs no check, because it refuses a backup of a higher cluster version.
  */
-import type { Steps } from '../../../base/steps.ts';
 import { RELEASE_VERSION } from '../../../base/version.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { Addition } from '../../errors/upgraded.ts';
 import { requireUpgraded } from '../../errors/upgraded.ts';
-import type { SchemaEditor } from '../schema-editor.ts';
 import { descriptorAdditions } from './descriptor-additions.ts';
-import type { Finding } from '../../catalog/releases/changed-calls.ts';
-import { textAdditions } from './text-additions.ts';
+import { expressionAdditions } from './expression-additions.ts';
 
 /** Throws 0A000 if `after` gains something that is too new for the cluster version. */
-export function* requireStorable(
-  editor: SchemaEditor,
+export function requireStorable(
+  clusterVersion: number,
   before: Descriptor | undefined,
   after: Descriptor,
-): Steps<void> {
-  const clusterVersion = editor.ports.clusterVersion();
+): void {
   if (clusterVersion >= RELEASE_VERSION || isTemporary(after)) return;
-  const findingsOf = function* (one: Descriptor, other: Descriptor | undefined): Steps<Finding[]> {
-    const all = [
-      ...descriptorAdditions(one, clusterVersion),
-      ...(yield* textAdditions(editor, one, other)),
-    ];
-    return all.filter(({ since }) => since > clusterVersion);
-  };
-  const found = yield* findingsOf(after, before);
-  const had = before === undefined || found.length === 0 ? [] : yield* findingsOf(before, after);
-  for (const finding of found) {
-    const known = had.findIndex(({ what }) => what === finding.what);
+  const found = additionsOf(after);
+  const had = before === undefined || found.length === 0 ? [] : additionsOf(before);
+  for (const addition of found) {
+    const known = had.findIndex(({ what }) => what === addition.what);
     if (known >= 0) had.splice(known, 1);
-    else if (finding.isCorrection === true) warnOfCorrection(editor, finding);
-    else requireUpgraded(clusterVersion, finding);
+    else requireUpgraded(clusterVersion, addition);
   }
 }
 
-function warnOfCorrection({ ports }: SchemaEditor, { what }: Finding): void {
-  ports.warn(
-    SQLSTATE.WARNING,
-    `nodes of an older release compute other results of ${what} for some values`,
-    'Drop the index or the generated column and create it again after the upgrade is finalized.',
-  );
+function additionsOf(descriptor: Descriptor): Addition[] {
+  const ofExpressions = descriptor.kind === 'table' ? expressionAdditions(descriptor) : [];
+  return [...descriptorAdditions(descriptor), ...ofExpressions];
 }

@@ -17,8 +17,6 @@ import type { IndexEntry } from '../tables/table-codec.ts';
 import { type IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { emptyRow } from '../tables/table-writer.ts';
 import { BULK_STEPS, noteSteps, stepsDone } from '../../../base/work-budget.ts';
-import { storableKeyCheck } from '../tables/storable-rows.ts';
-import type { RowCheck } from '../tables/storable-rows.ts';
 
 export interface EntryPorts extends ExecPorts {
   readonly kv: KvClient;
@@ -44,13 +42,12 @@ export function* eachSortedEntries(
   const [span, fence] = [codec.span, codec.fenceFor(index.ordinals)];
   const sorter = new EntrySorter(index.prefix, ports);
   const yielder = new Yielder(ports);
-  const check = storableKeyCheck(index, ports.kv.clusterVersion());
   const add = (rest: string, value: string): void => sorter.add(rest, value);
   try {
     let rowCount = 0;
     yield* eachPart(reads.scan(span, fence), function* (part): Steps<void> {
       for (let { from } = part; from < part.to;) {
-        const to = visitEntries(index, { rows: part.rows, from, to: part.to }, add, check);
+        const to = visitEntries(index, { rows: part.rows, from, to: part.to }, add);
         yield* sorter.spillIfFull();
         yield* yielder.after(to - from);
         from = to;
@@ -78,7 +75,6 @@ export function visitEntries(
   index: IndexCodec,
   { rows, from, to }: PackedPart,
   visit: (rest: string, value: string) => void,
-  check?: RowCheck,
 ): number {
   const codec = codecOf(index.table);
   const { readPacked } = codec.readerOf(index.ordinals);
@@ -87,7 +83,6 @@ export function visitEntries(
   let i = from;
   for (; i < to && stepsDone() < endSteps; i++) {
     readPacked(rows, i, row);
-    check?.(row);
     const pieces = codec.piecesOfPacked(rows, i);
     const value = index.entryValue(row, pieces);
     for (const rest of index.keySuffixes(row, pieces)) {

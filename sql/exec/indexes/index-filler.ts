@@ -30,7 +30,6 @@ import type { IndexEntry } from '../tables/table-codec.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { piecesIn } from './entry-values.ts';
-import { storableKeyCheck } from '../tables/storable-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 const BATCH_ROWS_MAX = threshold('index-filler.BATCH_ROWS_MAX', 4000, 2);
@@ -184,11 +183,9 @@ function* writeEntries(
 ): Steps<void> {
   const codec = codecOf(table);
   const yielder = new Yielder(ports);
-  const check = storableKeyCheck(index, ports.kv.clusterVersion());
   const entries: RowEntry[] = [];
   for (const kvRow of rows) {
     const row = codec.readRow(kvRow);
-    check?.(row);
     const pieces = codec.piecesOfKey(kvRow.key);
     const isExclusive = index.isExclusive(row);
     for (const { key, value } of index.entries(row, pieces))

@@ -35,7 +35,6 @@ import type { Copy, CopyPorts, Fill, FillPlace, RoundReads } from './copy-ports.
 import { KeptValues } from './kept-values.ts';
 import { RowPipeline } from './row-pipeline.ts';
 import type { RowStep, TableWork } from './row-work.ts';
-import { storableRowCheck } from '../tables/storable-rows.ts';
 
 export interface CopyTarget {
   /** The table as it will be published. Its primary index is that of the source, unless the rows are rewritten. */
@@ -71,7 +70,7 @@ export class TableCopy implements Copy {
   readonly #hasNewKeys: boolean;
   readonly #keepsValues: boolean;
   /** The ids of the columns whose large values the checks need. Undefined means all. */
-  readonly #checkedColumns: readonly number[] | undefined;
+  readonly #checkedColumns: readonly number[];
   readonly #keyMap: Key | undefined;
 
   constructor(ports: CopyPorts, work: TableWork, { table, indexIds, keyMapId }: CopyTarget) {
@@ -83,8 +82,7 @@ export class TableCopy implements Copy {
     this.#hasSteps = work.steps.length > 0;
     this.#isRewritten = table.primary.id !== work.source.primary.id;
     this.#hasNewKeys = keyMapId !== undefined;
-    const needsAll = storableRowCheck(table, ports.kv.clusterVersion()) !== undefined;
-    this.#checkedColumns = needsAll ? undefined : work.steps.flatMap(columnsCheckedBy);
+    this.#checkedColumns = work.steps.flatMap(columnsCheckedBy);
     this.#keepsValues = keepsValues(work, table);
     this.#keyMap =
       keyMapId === undefined || this.#keepsValues
@@ -203,7 +201,6 @@ export class TableCopy implements Copy {
 
   *#convertPart(part: PackedPart): Steps<{ readonly rows: Row[]; readonly pieces: string[] }> {
     const reader = this.#reader;
-    const checkStorable = storableRowCheck(this.#writer.table, this.#ports.kv.clusterVersion());
     const blank = emptyRow(reader.table);
     const rows: Row[] = [];
     const pieces: string[] = [];
@@ -213,7 +210,6 @@ export class TableCopy implements Copy {
       const before = blank.slice();
       reader.readRow.readPacked(part.rows, place, before);
       const row = this.#pipeline.apply(before);
-      checkStorable?.(row);
       pieces.push(
         this.#hasNewKeys
           ? this.#writer.primaryPieces(row)
@@ -362,15 +358,12 @@ export class TableCopy implements Copy {
   /** Converts rows that have none of their large values yet. The result has no `values` unless they are rewritten. */
   *#convertChanged(txn: KvTxn, stored: readonly KvRow[], { before }: RoundReads): Steps<Converted> {
     const [reader, writer] = [this.#reader, this.#writer];
-    const used = this.#checkedColumns && [
-      ...this.#checkedColumns,
-      ...must(this.#indexedValues.largeColumns),
-    ];
+    const used = [...this.#checkedColumns, ...must(this.#indexedValues.largeColumns)];
     if (!this.#isRewritten) {
       const rows = yield* wait(wholeRows(txn, stored, { largeColumns: used }));
       return { ...(yield* this.#convertPart(allOf(packRows(rows)))), values: [] };
     }
-    if (used !== undefined && !this.#hasNewKeys && mayHaveReferences(stored)) {
+    if (!this.#hasNewKeys && mayHaveReferences(stored)) {
       const kept = yield* KeptValues.of(stored, { txn, before, reader, writer, used });
       try {
         const converted = yield* this.#convertPart(allOf(packRows(kept.rows)));

@@ -25,8 +25,6 @@ import type { IndexCodec, TableCodec } from './table-codec.ts';
 import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import { type MaybePromise } from '../../../base/maybe-promise.ts';
 import { codecOf } from './table-codec.ts';
-import { storableRowCheck } from './storable-rows.ts';
-import type { EvalContext } from '../../functions/eval-context.ts';
 import { appended } from '../../../base/short-list.ts';
 
 export interface CompiledCheck {
@@ -81,8 +79,6 @@ function compiledCheck(frame: ScalarFrame, check: TableCheck): CompiledCheck {
   return { name, isOfView, holds };
 }
 
-export type WriteContext = DetailContext & Pick<EvalContext, 'clusterVersion'>;
-
 /**
  * Checks NOT NULL, CHECK and partition constraints, and that all nodes can read the row. If a check may call a routine,
  * call it within `evaluating`. `before` is the row that an update replaces.
@@ -91,7 +87,7 @@ export function checkRow(
   table: TableDescriptor,
   row: Row,
   checks: readonly CompiledCheck[],
-  format: WriteContext,
+  format: DetailContext,
   shape: RowShape | undefined,
   before?: Row,
 ): void {
@@ -111,7 +107,6 @@ export function checkRow(
       : checkViolation(table, check.name, detail);
   }
   if (table.family !== undefined) checkDirectRow(table, row, format, shape);
-  storableRowCheck(table, format.clusterVersion)?.(row);
 }
 
 /**

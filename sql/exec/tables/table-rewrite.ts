@@ -53,7 +53,6 @@ import { verifyForeignKey, verifyIndex } from './table-checks.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { train } from '../nearest/training.ts';
 import type { StatementMemory } from '../node-memory.ts';
-import { storableRowCheck } from './storable-rows.ts';
 import { checkOf } from '../../compile/table-checks.ts';
 
 export interface RewritePorts extends ExecPorts {
@@ -188,9 +187,6 @@ export class TableRewrite implements SchemaRows {
       notNull.some(({ column }) => column.id === id) ? [i] : [],
     );
     const { readPacked } = keepsValues ? reader.readerOf(checked) : reader.readRow;
-    const checkStorable = keepsValues
-      ? undefined
-      : storableRowCheck(to, this.ports.kv.clusterVersion());
     const blank = emptyRow(from);
     let count = 0;
     // Strictly increasing keys cannot contain a duplicate. Otherwise duplicates are detected afterwards, by counting
@@ -208,7 +204,6 @@ export class TableRewrite implements SchemaRows {
         for (const { column, i } of notNull) {
           if ((row[i] ?? null) === null) throw containsNull(to, column);
         }
-        checkStorable?.(row);
         const key = writer.primaryPieces(row);
         keys.areRising &&= key > keys.last;
         keys.last = key;

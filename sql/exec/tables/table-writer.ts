@@ -12,6 +12,7 @@
  * conflict. A bulk write does that only if a savepoint could catch the duplicate. Otherwise a bulk insert in a
  * transaction block locks one row, which makes schema changes wait until the transaction commits.
  */
+import type { DetailContext } from '../constraints/constraint-details.ts';
 import { must } from '../../../base/assert.ts';
 import { type Key, detachedKey } from '../../../base/span.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -41,13 +42,7 @@ import {
   startEvaluatingEach,
 } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
-import type {
-  CompiledCheck,
-  KeyWrite,
-  RowConflict,
-  UpdateWrites,
-  WriteContext,
-} from './row-entries.ts';
+import type { CompiledCheck, KeyWrite, RowConflict, UpdateWrites } from './row-entries.ts';
 import {
   applyWrites,
   areRising,
@@ -145,7 +140,7 @@ export interface WriterPorts {
   /** If absent, every write to a `fenced_by` table is refused. */
   readonly lockGuard?: LockGuard | undefined;
   readonly lock: LockOptions;
-  readonly format: WriteContext;
+  readonly format: DetailContext;
   /**
    * Determines how errors display a row. If absent, they use the layout of the row's own table, and no column counts as
    * supplied by the user.

@@ -6,7 +6,6 @@
 import type { Steps } from '../../../base/steps.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { operandsOf, someScalar } from '../../algebra/walk.ts';
-import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { routinesCalled } from '../../catalog/routines/called-routines.ts';
 import { isPolymorphic } from '../../catalog/routines/routines.ts';
@@ -119,7 +118,7 @@ function brokenFunctionOf(index: IndexDescriptor): string | undefined {
     const { name, language, standardPath, parameters } = routine;
     const isText = language !== 'internal' && standardPath === undefined;
     if (!isText || parameters.some(({ type }) => isPolymorphic(type))) continue;
-    const binder = new BodyBinder(routine, catalog, () => new QueryNotes());
+    const binder = new BodyBinder(routine, catalog);
     unlessInvalid(() => binder.bind());
     const error = binder.errors.find(({ sqlState }) => MISSING_NAME.includes(sqlState));
     if (error !== undefined) return `function ${name} fails: ${error.message}`;

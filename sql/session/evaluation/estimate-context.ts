@@ -22,7 +22,6 @@ function contextOf({ settings, shared }: SessionContext): EvalContext {
     dateOrder: format.dateOrder,
     transactionMicros: micros,
     statementMicros: micros,
-    clusterVersion: shared.kv.clusterVersion(),
     currentUser: user.name,
     setting: (name) => settings.examine(name),
   };

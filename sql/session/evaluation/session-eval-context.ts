@@ -146,10 +146,6 @@ export class SessionEvalContext implements EvalContext {
     this.beginStatement();
   }
 
-  get clusterVersion(): number {
-    return this.#ctx.shared.kv.clusterVersion();
-  }
-
   get versionText(): string {
     return `PostgreSQL ${this.#ctx.settings.show('server_version')} on node, strictly serializable, 64-bit`;
   }
@@ -500,7 +496,6 @@ export class SessionEvalContext implements EvalContext {
       ...settings.config.format,
       transactionMicros: this.#nowMicros ?? arrival,
       statementMicros: arrival,
-      clusterVersion: this.clusterVersion,
       defaultCollation: this.defaultCollation,
       currentUser: this.currentUser,
       sessionUser: this.sessionUser,

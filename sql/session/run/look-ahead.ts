@@ -200,5 +200,5 @@ export class LookAhead implements UpcomingStatements {
 /** Returns a context that has no session, so that a sequence or a random number ends a prediction. */
 function clockContext(ctx: SessionContext): EvalContext {
   const reading = new SessionEvalContext(ctx);
-  return programContext(reading, reading.offloader !== undefined, reading.clusterVersion);
+  return programContext(reading, reading.offloader !== undefined);
 }

@@ -229,7 +229,6 @@ function tryDefer(ctx: SessionContext, program: ChangeProgram, args: ChangeArgum
   const clock = programContext(
     { transactionMicros, statementMicros: microsOf(ctx.time.statementMs), timeZone },
     frame.ctx.offloader !== undefined,
-    frame.ctx.clusterVersion,
   );
   const later = { ...args, frame: { ...frame, execution: undefined, ctx: clock } };
   return must(ctx.block).txn.tryDefer(

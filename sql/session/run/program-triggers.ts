@@ -76,10 +76,7 @@ export function programTriggers(
     ctx.settings.setDefaults(new Map([['search_path', path]]));
     byPath.set(path, ctx, CONTEXT_BYTES + path.length);
   }
-  return new ProgramTriggers(
-    ctx,
-    programContext(clock, shared.callRunner !== undefined, shared.kv.clusterVersion()),
-  );
+  return new ProgramTriggers(ctx, programContext(clock, shared.callRunner !== undefined));
 }
 
 class ProgramTriggers implements RowTriggerHost, RoutineHost {

@@ -3,14 +3,11 @@
  * a release lacks needs its version in sql/catalog/releases. `npm run releases` regenerates the lists of the releases.
  */
 import { describe, expect, it } from 'vitest';
-import { must } from '../../../base/assert.ts';
 import { lazy } from '../../../base/lazy.ts';
 import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../../base/version.ts';
 import type { Registry } from '../../../sql/catalog/releases/additions.ts';
 import { additionOf, additions } from '../../../sql/catalog/releases/additions.ts';
-import { systemRelations } from '../../../sql/catalog/system/system-table.ts';
 import { FOLD_CONTEXT } from '../../../sql/compile/fold-context.ts';
-import { literalAddition } from '../../../sql/ddl/upgrade/built-in-additions.ts';
 import { EXTENSIONS } from '../../../sql/extensions/all-extensions.ts';
 import { aggregateSignatures } from '../../../sql/functions/aggregates/aggregates.ts';
 import { operatorTable } from '../../../sql/functions/operators/operator-table.ts';
@@ -37,7 +34,6 @@ const HARMLESS = [
 
 const builtIns = lazy(() =>
   builtInsOf({
-    systemRelations,
     EXTENSIONS,
     aggregateSignatures,
     operatorTable,
@@ -68,9 +64,8 @@ function split(entry: string): [string, string] {
 function sinceOf(entry: string): number {
   const [registry, name] = split(entry);
   if (registry !== 'input') return additionOf(registry as Registry, name)?.since ?? 0;
-  const [typeName, text] = split(name);
-  const type = must([...allTypes()].find((each) => catalogNameOf(each) === typeName));
-  return additionOf('type', typeName)?.since ?? literalAddition(type, text)?.since ?? 0;
+  const [typeName] = split(name);
+  return additionOf('type', typeName)?.since ?? 0;
 }
 
 /** Lists what this tree has, without the parts of fields that are refused as a whole at `version`. */

@@ -10,7 +10,6 @@ import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
 import { schemaBench } from '../../../support/sql-schema.ts';
-import { RELEASE_VERSION } from '../../../../base/version.ts';
 
 const LOCK = { strength: 'update', wait: 'block', timeoutMs: 0 } as const;
 
@@ -18,7 +17,7 @@ function writer(table: TableDescriptor, txn: KvTxn): TableWriter {
   return new TableWriter(table, {
     txn,
     lock: LOCK,
-    format: { ...DEFAULT_FORMAT, userPrivileges: undefined, clusterVersion: RELEASE_VERSION },
+    format: { ...DEFAULT_FORMAT, userPrivileges: undefined },
     checks: [],
     isInBlock: false,
   });
