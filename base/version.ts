@@ -16,22 +16,8 @@ export const PACKAGE_VERSION = `0.${RELEASE_VERSION}.0`;
  */
 export const PREVIOUS_VERSION = RELEASE_VERSION - 1;
 
-/** The oldest release that can be in a cluster with this one. The cluster version is never below it. */
-export const OLDEST_PEER_VERSION = 8;
-
 /**
- * The cluster version from which each feature may be used. No member runs a release below that version. An entry is
- * deleted when `OLDEST_PEER_VERSION` reaches it.
- *
- * @public
+ * The oldest release that can be in a cluster with this one, provided that the cluster version has reached it. A node at
+ * a lower cluster version connects only to nodes of its own release.
  */
-export const SINCE = {
-  /** Every schema change writes the change markers of its tables and views (TXN-54). */
-  changeMarkers: 8,
-  /** Every lease ends within its followers' promise, which is shorter than the election timeout (LEASE-8). */
-  shortLeases: 8,
-  /** Backups have format 2, whose segments leave out unchanged large values. */
-  backupReferences: 8,
-  /** No replica leaves orphaned large values behind, or sends new ones in a Raft snapshot. */
-  noOrphans: 8,
-} as const;
+export const OLDEST_PEER_VERSION = 8;

@@ -20,7 +20,7 @@ const ONGOING_MS = 10_000;
 
 /** What nodes tell each other, and for how long it counts. The names are sent. */
 export const LASTS_MS = {
-  /** A writer of the table found its row locked or changed. Only release 7 uses the time (see `QUIET_COMMITS`). */
+  /** A writer of the table found its row locked or changed. It counts for `QUIET_COMMITS`, whatever the time. */
   collision: HOUR_MS,
   /** Writers of the table have committed without that. */
   free: HOUR_MS,

@@ -21,16 +21,13 @@ import { threshold } from '../thresholds.ts';
 /** The least recently used table is forgotten. */
 const TABLES_MAX = threshold('contention-tracker.TABLES_MAX', 4096, 2);
 const WAITS_WINDOW_MS = 1000;
-/** Release 7 also sends the evidence of single statements. That of a table has this in place of one. */
-const ANY_STATEMENT = '*';
 
-/** A table's evidence as nodes send it. Release 7 needs all these fields. */
+/** A table's evidence as nodes send it. */
 export interface TableEvidence {
-  readonly statement: string;
+  /** Release 8 ignores evidence without this field. */
+  readonly statement: '*';
   readonly table: number;
   readonly until: Expiries;
-  readonly written: number;
-  readonly writing: number;
 }
 
 interface Table extends TableRecord {
@@ -185,8 +182,7 @@ export class ContentionTracker {
 
   /** Adds the evidence of another node. */
   merge(all: readonly TableEvidence[]): void {
-    for (const { statement, table: tableId, until } of all) {
-      if (statement !== ANY_STATEMENT) continue;
+    for (const { table: tableId, until } of all) {
       const table = this.#table(tableId);
       if (until.collision !== undefined) table.collisionCommits = QUIET_COMMITS;
       extend(table, until, 0);
@@ -227,8 +223,8 @@ export class ContentionTracker {
     if (this.#unsent.size === 0) {
       this.#sending = new Promise((resolve) => {
         this.#env.scheduler.defer(() => {
-          const tables = Array.from(this.#unsent, ([table, times]) => {
-            return { statement: ANY_STATEMENT, table, until: times, written: 1, writing: 1 };
+          const tables = Array.from(this.#unsent, ([table, times]): TableEvidence => {
+            return { statement: '*', table, until: times };
           });
           this.#unsent.clear();
           resolve(this.onEvidence(tables));
@@ -261,7 +257,6 @@ function isWaiting(table: TableRecord, nowMs: number): boolean {
   return table.collisionCommits > 0 || has(table, 'outsider', nowMs);
 }
 
-/** Older releases send kinds of evidence that have no meaning here. */
 function extend({ until }: Table, later: Expiries, offsetMs: number): void {
   for (const evidence of Object.keys(LASTS_MS) as Evidence[]) {
     const ms = later[evidence];

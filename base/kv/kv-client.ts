@@ -99,7 +99,7 @@ export interface KvClient {
   readonly readEvidence: { copy(): LearnedReads; inherit(learned: LearnedReads): void };
   readonly shortcuts: Shortcuts;
   /**
-   * Returns the cluster version: no member runs an older release, or ever will. Compare it with `SINCE` before using a
+   * Returns the cluster version: no member runs an older release, or ever will. Check it before using a
    * feature that an older node would misread. It only rises, but nodes may see a rise at different times.
    */
   clusterVersion(): number;

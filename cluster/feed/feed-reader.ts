@@ -29,7 +29,7 @@ import {
 } from '../../base/timestamp.ts';
 import { yieldToForeground } from '../../base/run-queue.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
-import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
+import type { FeedPull, FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
 import { decodeRuns, IN_COMMIT_ORDER, SectionReader, type ChangeRun } from './change-runs.ts';
@@ -263,7 +263,7 @@ export class FeedReader implements KvFeed {
     const cancellation = new Cancellation();
     const pull = { cancellation, lowest, closeAt, orphanings: this.#frontier.orphanings };
     link.pull = pull;
-    const body = {
+    const body: FeedPull = {
       spans,
       wantsOld,
       keepsReferences: true,

@@ -26,8 +26,6 @@ import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { Transport } from '../transport/transport.ts';
 import { resolvedAt } from './resolved-timestamp.ts';
-import { run } from '../../base/steps.ts';
-import { wholeChanges } from '../../storage/mvcc/large/read-values.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 export interface FeedServerPorts {
@@ -241,25 +239,23 @@ export class FeedServer {
 
   /** Returns the first page of the part's changes, or undefined if the replica changed during the read. */
   async #page(part: Part, pull: FeedPull, limitBytes: number): Promise<FeedSection | undefined> {
-    const { wantsOld, wantsFences = false, keepsReferences = false } = pull;
+    const { wantsOld, wantsFences = false } = pull;
     const { start, end, after, resolved: upTo } = part;
     const { state } = part.group;
     if (!isIntact(part)) return undefined;
-    const query = { span: { start, end }, after, upTo, wantsOld, keepsReferences, limitBytes };
-    const { mvcc } = this.#ports;
-    const page = await mvcc.changes(query);
-    const changes = keepsReferences ? page.changes : await run(wholeChanges(mvcc, page.changes));
+    const query = {
+      span: { start, end },
+      after,
+      upTo,
+      wantsOld,
+      keepsReferences: true,
+      limitBytes,
+    };
+    const page = await this.#ports.mvcc.changes(query);
     if (!isIntact(part)) return undefined;
     if (isTooOld(part)) return tooOld(part);
-    if (changes === undefined) {
-      this.#ports.env.log.error(
-        { range: state.rangeId },
-        'feed: a large value of a row is missing',
-      );
-      return undefined;
-    }
     const out = new ByteWriter();
-    for (const change of changes) {
+    for (const change of page.changes) {
       const { key } = change;
       const isFence = spanContains(TABLES_SPAN, key) && isFenceKey(key, state.descriptor.start);
       if (!isFence || (wantsFences && isTablePrefix(key))) writeChange(out, change);

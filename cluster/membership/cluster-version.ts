@@ -8,8 +8,8 @@
  *   counts only once this node has a membership record that is as new as the member's.
  * - The network refuses peers below the cluster version, such as an old program on an empty directory.
  *
- * The number starts at `OLDEST_PEER_VERSION`, even if a member is still older. This node refuses such a member, and so
- * does every peer that has heard this node's announcement.
+ * An empty directory starts at `OLDEST_PEER_VERSION`. An old one keeps its lower number, because members of that release
+ * may still run. The network then admits only this release (`peer-hello.ts`), so this node cannot raise their version.
  *
  * The number only rises, so nodes need no agreement on it. Each takes the highest value that it has computed, stored,
  * heard from a peer or found in the membership record. Nodes may therefore see a rise at different times.
@@ -42,7 +42,7 @@ export class ClusterVersion {
   ) {
     this.#membership = membership;
     this.#epochOf = epochOf;
-    this.#known = Math.max(stored, OLDEST_PEER_VERSION);
+    this.#known = stored;
   }
 
   get current(): number {

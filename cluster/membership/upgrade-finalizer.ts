@@ -128,8 +128,7 @@ export class UpgradeFinalizer {
   #problemOf(state: UpgradeState | undefined, record: number): string | undefined {
     if (state === undefined) return 'does not answer';
     // An older release answers too, but prepares only for its own version.
-    const { release = PREVIOUS_VERSION } = state;
-    if (release < RELEASE_VERSION) return `runs version ${release}`;
+    if (state.release < RELEASE_VERSION) return `runs version ${state.release}`;
     if (!state.isVotingMember) return 'is being rebuilt';
     // A newer record may list a member that has not been asked.
     return state.record > record ? 'reports a change of membership' : undefined;

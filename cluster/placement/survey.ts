@@ -13,7 +13,7 @@ export interface Bulletin {
   /** The encoded placement rules from the system range, for nodes that have no replica of that range. */
   readonly preferences: Uint8Array | undefined;
   readonly copies: Uint8Array | undefined;
-  /** From cluster version 5, only the nodes that are not up. The others gossip their load themselves. */
+  /** Only the nodes that are not up. The others gossip their load themselves. */
   readonly nodes: readonly {
     readonly id: NodeId;
     readonly isDead: boolean;

@@ -91,7 +91,7 @@ export function trailing<T>({ write, read }: Field<T>): Field<T | undefined> {
   };
 }
 
-/** A field that only older releases use. It is written as `value`, and ignored when it is read. */
+/** An unused field that keeps its position for the previous release. It is written as `value`, and ignored when it is read. */
 export function retired<const T>({ write, read }: Field<T>, value: NoInfer<T>): Field<undefined> {
   return { write: (out) => write(out, value), read: (reader) => void read(reader) };
 }
@@ -106,7 +106,8 @@ export function list<T>({ write, read }: Field<T>): Field<readonly T[]> {
   };
 }
 
-export function choice<const T>(...all: readonly T[]): Field<T> {
+/** Encodes a value as its position. `undefined` marks a position that is unused, and does not decode. */
+export function choice<const T>(...all: readonly (T | undefined)[]): Field<T> {
   return {
     write: (out, value) => out.u8(all.indexOf(value)),
     read: (reader) => oneOf(all, reader.u8()),
@@ -209,7 +210,7 @@ interface Kind<T> {
   readonly field: RecordField<T>;
 }
 
-function oneOf<T>(all: readonly T[], index: number): T {
+function oneOf<T>(all: readonly (T | undefined)[], index: number): T {
   const value = all[index];
   if (value === undefined) throw new ByteDecodeError('enum index out of range');
   return value;

@@ -309,7 +309,6 @@ export const MESSAGES = {
   }),
   holdStopping: call<null, null>({
     name: 'hold.stopping',
-    since: 8,
     timeoutMs: 1000,
     route: 'node to all',
     purpose:

@@ -1,6 +1,6 @@
 /**
  * The wire format of range requests and replies (requests.ts): a tag, and then the fields in the order of these tables.
- * Any change to a released table needs an entry in `SINCE`.
+ * The previous release reads the same tables, so a changed one may be used only once the upgrade is finalized.
  */
 import {
   readFences,
@@ -64,11 +64,11 @@ import type {
 } from './requests.ts';
 import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
-import { CLAIM_RANK, RESERVED_FILTER, ROW_CLAIM, SCAN_REACH } from './reservations.ts';
+import { CLAIM_RANK, ROW_CLAIM, SCAN_REACH } from './reservations.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
 import type { BodyCodec } from '../transport/body-codec.ts';
 
-/** A node of version 6 sends lower tags until it learns that the cluster version is above 5. They do not decode. */
+/** Lower tags are unused. */
 const FIRST_TAG = 64;
 
 const STRENGTH = choice<LockStrength>('update', 'share', 'no key update', 'key share');
@@ -108,17 +108,6 @@ const READS: Field<readonly FilteredRead[]> = {
   },
 };
 
-/** Release 7 attaches this to a read. The read is served without a reservation. */
-const RESERVATION = record<Record<string, unknown>>({
-  txnId: TXN_ID,
-  mode: choice('shared', 'exclusive', 'trial'),
-  timeoutMs: UINT,
-  isWholeTable: BOOL,
-  ifTaken: choice('wait', 'share', 'refuse'),
-  hasSnapshot: BOOL,
-  filter: RESERVED_FILTER,
-});
-
 const LARGE_VALUE: Field<LargeValue> = { write: writeLargeValue, read: readLargeValue };
 
 const ROUTE = { rangeId: UINT, generation: UINT };
@@ -130,7 +119,7 @@ const READ = {
   fences: FENCES,
   openedBy: optional(NODE),
   isEarly: BOOL,
-  reservation: retired(optional(RESERVATION), undefined),
+  reservation: retired(BOOL, false),
 };
 const COMMIT = { ...OF_ATTEMPT, txnId: TXN_ID, anchor: KEY, readTs: TS, acceptsEarlyReply: BOOL };
 
@@ -220,7 +209,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   reserve: {
     ...OF_TXN,
     claims: list(ROW_CLAIM),
-    action: choice('queue', 'try', 'withdraw'),
+    action: choice('queue', undefined, 'withdraw'),
     rank: CLAIM_RANK,
     isAhead: retired(BOOL, false),
     timeoutMs: UINT,
@@ -233,8 +222,8 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
 });
 
 /**
- * A request as a whole message. It is followed by the `largeColumns` of a read's fence or, where version 7 ignores it,
- * by `isRestoring`.
+ * A request as a whole message. It is followed by the `largeColumns` of a read's fence, or by a lock request's
+ * `isRestoring`.
  */
 export const REQUEST_BODY: BodyCodec<RangeRequest> = {
   write(out, request) {
@@ -264,7 +253,7 @@ export const routed: (request: Unrouted, route: Routed) => RangeRequest = REQUES
 const READ_REPLY = {
   closedBehind: POSITION,
   openedAt: optional(TS),
-  waitedMs: retired(optional(UINT), undefined),
+  waitedMs: retired(BOOL, false),
   hasWriters: BOOL,
 };
 const YES_VOTES = { prepared: { ts: TS, isPublished: BOOL }, committed: { ts: TS, result: VALUE } };
@@ -292,8 +281,6 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     hasOverlap: BOOL,
     hasNoLaterCommit: BOOL,
     changedKey: optional(KEY),
-    // A batch of replies has only those of reads, so nothing follows this field.
-    leasedUntil: retired(trailing(TS), undefined),
   },
   lockRefused: { reason: plain() },
   revalidated: { isUnchanged: BOOL, changedKey: optional(KEY) },

@@ -115,8 +115,6 @@ export interface LockedReply {
   readonly hasNoLaterCommit?: boolean | undefined;
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
-  /** Release 7 sends the end of a lease on the rows, which a gateway is free to ignore. */
-  readonly leasedUntil?: undefined;
 }
 export interface LockRefusedReply {
   readonly kind: 'lockRefused';
@@ -249,7 +247,7 @@ export interface BlockersReply {
 export interface LockWaits {
   readonly waiters: readonly TxnId[];
   readonly holders: readonly TxnId[];
-  /** For a reservation, ranks the harm of letting the waiter pass the holders. Release 6 omits it. */
+  /** For a reservation, ranks the harm of letting the waiter pass the holders. */
   readonly harm?: number | undefined;
 }
 export interface DescribeReply {

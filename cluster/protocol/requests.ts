@@ -123,7 +123,7 @@ export interface LockRequest extends Routed {
   readonly skipsValues?: boolean | undefined;
   /**
    * True if the transaction already owns these advisory locks, so that it passes their queues and holders (ADVISORY-3).
-   * It has no `fences`. A leader of version 7 sees an ordinary `nowait` request.
+   * It has no `fences`.
    */
   readonly isRestoring?: boolean | undefined;
 }
@@ -363,8 +363,8 @@ export interface ReserveRequest extends Routed {
   readonly kind: 'reserve';
   readonly txnId: TxnId;
   readonly claims: readonly RowClaim[];
-  /** `withdraw` without claims gives up all the transaction's. Release 7 also sends it with claims, and sends `try`. */
-  readonly action: 'queue' | 'try' | 'withdraw';
+  /** `withdraw` has no claims, and gives up all those of the transaction. */
+  readonly action: 'queue' | 'withdraw';
   readonly rank?: undefined;
   readonly isAhead?: undefined;
   /** See `HeldClaim.timeoutMs`. */
@@ -372,7 +372,7 @@ export interface ReserveRequest extends Routed {
   /** The limit on each wait, or 0 for none. A reader is then granted its claim anyway, and a writer is refused. */
   readonly waitMaxMs: number;
   readonly readTs: Timestamp;
-  /** Set if the only claim is that of a scan under a LIMIT. Release 7 reserves its whole span. */
+  /** Set if the only claim is that of a scan under a LIMIT. */
   readonly reach: ScanReach | undefined;
 }
 

@@ -62,10 +62,10 @@ interface ReservedFilter {
   readonly isRestricted: boolean;
 }
 
-export const RESERVED_FILTER = optional(
+const RESERVED_FILTER = optional(
   record<ReservedFilter>({ id: TEXT, bytes: BYTES, isRestricted: BOOL }),
 );
-/** In release 7, a claim's rank decides a cycle. */
+/** Raft log entries of release 7 have any of these values. */
 export const CLAIM_RANK = retired(choice('preparing', 'second', 'third'), 'second');
 export const SCAN_REACH = record<ScanReach>({ rows: UINT, isReverse: BOOL });
 export const ROW_CLAIM = record<RowClaim>({

@@ -23,7 +23,7 @@ const KINDS = [
 /** Bit flags in append and heartbeat replies. */
 const IS_OK = 1;
 const IS_NON_VOTING = 2;
-/** The values of an optional last byte of those replies. Version 7 ignores the second. */
+/** The values of an optional last byte of those replies. */
 const IS_CONGESTED = 1;
 const IS_FULL = 2;
 

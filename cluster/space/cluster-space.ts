@@ -14,7 +14,7 @@ import type {
   SpaceAdmin,
 } from '../../base/kv/space-admin.ts';
 import { DroppedSpans } from './dropped-spans.ts';
-import { OrphanRemover, type OrphanPorts } from './orphan-remover.ts';
+import { OrphanRemover } from './orphan-remover.ts';
 import type { ReclaimerPorts } from './space-reclaimer.ts';
 import { SpaceReclaimer } from './space-reclaimer.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
@@ -29,7 +29,6 @@ export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
   readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'clockHistory' | 'now'>;
   readonly gossip: FollowerPorts['gossip'];
   readonly feedRetentionMs: number;
-  readonly version: OrphanPorts['version'];
   readonly self: NodeId;
   readonly transport: Transport;
   readonly peers: () => readonly NodeId[];

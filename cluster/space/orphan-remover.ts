@@ -1,6 +1,6 @@
 /**
- * Removes the orphaned large values that version 7 could leave behind, in one pass over this node's values. The pass
- * begins once no node runs that version, and a marker records its end.
+ * Removes the orphaned large values that version 7 could leave behind, in one pass over this node's values. A marker
+ * records its end.
  *
  * Each replica decides for itself, and writes tombstones that are in no log entry. That is safe (RANGE-9):
  *
@@ -16,7 +16,6 @@ import { must } from '../../base/assert.ts';
 import type { Key } from '../../base/span.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { maxTimestamp, TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
-import { SINCE } from '../../base/version.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import { faultOf } from '../../storage/mvcc/large/check-values.ts';
 import { pieceSpanOf, rowKeyOf } from '../../storage/mvcc/large/piece-keys.ts';
@@ -29,7 +28,6 @@ export interface OrphanPorts extends Pick<
   'env' | 'store' | 'mvcc' | 'disk' | 'onFatal'
 > {
   readonly self: NodeId;
-  readonly version: { readonly current: number };
 }
 
 const MARKER = localKey(rangeId(1), 'orphans-removed');
@@ -54,14 +52,9 @@ export class OrphanRemover {
 
   /** Continues the pass if it can. Called periodically. */
   poll(): void {
-    const { env, version, disk, onFatal } = this.#ports;
+    const { env, disk, onFatal } = this.#ports;
     if (this.#next === undefined || this.#running !== undefined || this.#isStopped) return;
-    if (
-      version.current < SINCE.noOrphans ||
-      disk.isNearlyFull ||
-      env.clock.monotonicMs() < this.#notBeforeMs
-    )
-      return;
+    if (disk.isNearlyFull || env.clock.monotonicMs() < this.#notBeforeMs) return;
     this.#running = this.#continue()
       .catch(ignoreDamagedEntry)
       .catch(onFatal)

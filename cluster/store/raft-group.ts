@@ -14,7 +14,6 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
-import { SINCE } from '../../base/version.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { LogAppend, LogEntry, RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { pickRoundRobin } from '../placement/leader-choice.ts';
@@ -351,7 +350,7 @@ export class RaftGroup {
 
   reportUnreachable(peer: NodeId): void {
     this.raft.reportUnreachable(peer);
-    if (this.#host.version.current >= SINCE.shortLeases) this.raft.reportLeaderLost(peer);
+    this.raft.reportLeaderLost(peer);
   }
 
   /** Serves a follower read (TXN-16). Returns undefined if this replica cannot serve it now. */

@@ -30,7 +30,7 @@ export interface ReportedSession extends SessionActivity {
   readonly role: number;
   /** The ids under which the session's locks appear in lock queues, and as the blockers of waits. */
   readonly lockIds: readonly string[];
-  /** The ids of its requests that name no transaction, and its waits at the gateway. Release 6 sends neither. */
+  /** The ids of its requests that name no transaction, and its waits at the gateway. */
   readonly requestIds?: readonly string[] | undefined;
   readonly waits?: readonly ReportedWait[];
 }

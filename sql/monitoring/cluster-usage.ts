@@ -94,7 +94,7 @@ async function sumsOf<Name extends string>(
 ): Promise<ReadonlyMap<number, Record<Name, bigint>>> {
   const sums = new Map<number, Record<Name, bigint>>();
   for (const { node, reply } of await askAll(ctx.shared, part)) {
-    if (reply?.rows === undefined)
+    if (reply === undefined)
       ctx.warn(
         SQLSTATE.WARNING,
         `the counts of ${part} are incomplete: node ${node} did not report them`,

@@ -57,8 +57,7 @@ export class SequenceCrowds {
   /** Counts a request at the sequence's server. If there is a crowd, returns for how long to use delegates. */
   measure(key: Key, { user, weight = 1 }: NumbersQuestion): number | undefined {
     const kv = this.#kv;
-    if (user === undefined || this.#nodes().length < bulkSizes.crowdMembersMin.value)
-      return undefined;
+    if (this.#nodes().length < bulkSizes.crowdMembersMin.value) return undefined;
     if (!kv.shortcuts['sequence-keepers']) return undefined;
     let meter = this.#meters.get(key);
     if (meter === undefined)

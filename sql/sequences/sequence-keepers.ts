@@ -55,7 +55,6 @@ export class SequenceKeepers {
   ): Redirect | 'declined' | undefined {
     const self = this.#kv.nodeId;
     const isLeader = this.#kv.leaderOf(key) === self;
-    if (user === undefined) return isLeader ? undefined : 'declined';
     if (isLeader) {
       if (failed !== undefined) this.appointments.dismiss(key, failed);
       const keeper = this.appointments.route(key, user);

@@ -7,8 +7,8 @@ import { question } from '../../base/kv/peer-question.ts';
 import type { Key } from '../../base/span.ts';
 
 export interface Routing {
-  /** The asking node. Release 6 omits it, and is never redirected. */
-  readonly user?: NodeId;
+  /** The asking node. */
+  readonly user: NodeId;
   /** Set if the leader has just named the receiver as the keeper. */
   isAppointed?: true;
   /** A keeper that has not served this request. */

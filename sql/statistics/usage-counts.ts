@@ -46,8 +46,8 @@ export interface NodeUsage {
   readonly sinceMs: number;
   /** The OID, the number of scans and the time of the last scan, for each table and index in turn. */
   readonly counts: readonly number[];
-  /** For a requested part, each OID followed by its `ROW_COUNTS` or `DATABASE_COUNTS`. Version 6 does not send it. */
-  readonly rows?: readonly (readonly number[])[];
+  /** For a requested part, each OID followed by its `ROW_COUNTS` or `DATABASE_COUNTS`. */
+  readonly rows: readonly (readonly number[])[];
 }
 
 export class UsageCounts {
@@ -155,7 +155,7 @@ export class UsageCounts {
     const counts: number[] = [];
     for (const table of this.#tables.values())
       for (const { oid, scans, lastMs } of table.scans) counts.push(oid, scans, lastMs);
-    return { sinceMs, counts };
+    return { sinceMs, counts, rows: [] };
   }
 }
 

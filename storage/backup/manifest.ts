@@ -9,7 +9,7 @@
 import { BackupError } from '../../base/kv/backups.ts';
 import type { Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { RELEASE_VERSION, SINCE } from '../../base/version.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, newerFormat } from './archive.ts';
 import { FileCipher, sha256, unwrapKey } from './encryption.ts';
@@ -75,8 +75,7 @@ export function encodeManifest(
   body: Body,
   dataKey: Uint8Array | undefined,
 ): Buffer {
-  const format = header.release >= SINCE.backupReferences ? BACKUP_FORMAT : 1;
-  const line = Buffer.from(`${JSON.stringify({ format, ...header })}\n`);
+  const line = Buffer.from(`${JSON.stringify({ format: BACKUP_FORMAT, ...header })}\n`);
   const sealed = new FileCipher(dataKey, header.name).seal(
     0,
     Buffer.from(JSON.stringify(body)),

@@ -1,18 +1,21 @@
 /**
  * Tests rolling upgrades while clients at every node transfer money. The current build runs beside the previous
- * release, every node returns to that release with its data, and a second upgrade is finalized. An older cluster
- * is upgraded with a full stop, or in two steps.
+ * release, every node returns to that release with its data, and a second upgrade is finalized. A cluster that has
+ * not finalized the previous upgrade needs a full stop.
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import { MAIN, ProcessCluster, until } from '../support/process-cluster.ts';
 import { commitOfRelease, releasedProgram } from '../support/released-program.ts';
 import { BankWorkload } from './bank-workload.ts';
 import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import type { Printed } from '../support/command-line.ts';
 import { quorate } from '../support/command-line.ts';
-import { IS_FULL_SIZE } from '../support/property-runs.ts';
+import { NodeDisk } from '../../base/env/node/disk/node-disk.ts';
+import { decodeCheckedJson, encodeCheckedJson } from '../../src/app/node/checked-json.ts';
+import type { MemberRecord } from '../../src/app/node/member-record.ts';
+import { StateMark } from '../../storage/engine/state-mark.ts';
 
 const HOLD = ['--auto-finalize', 'off'];
 const NODES = [1, 2, 3];
@@ -177,37 +180,6 @@ async function expectIntact(bank: BankWorkload): Promise<void> {
   for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
 }
 
-const COLUMNS = `id int, h hstore, s text, g text GENERATED ALWAYS AS (h -> 'a') STORED,
-  CONSTRAINT c CHECK (h ? 'a' AND digest(s, 'md5') <> '')`;
-const INDEX = `((h -> 'a'), digest(s, 'md5')) WHERE h ? 'b'`;
-/** In version 4, extensions had no member functions, and all index keys were in code point order. */
-const SCHEMA_OF_VERSION_4 = `CREATE EXTENSION hstore; CREATE EXTENSION pgcrypto;
-  CREATE TABLE p (${COLUMNS}) PARTITION BY LIST (id); CREATE INDEX ON p ${INDEX};
-  CREATE TABLE u (s text); CREATE UNIQUE INDEX ON u (digest(s, 'md5')); CREATE VIEW v AS TABLE u;
-  CREATE TABLE words (k text COLLATE "en-x-icu" PRIMARY KEY); INSERT INTO words VALUES ('a'), ('B'), ('c')`;
-
-/** Checks that the stored expressions match new ones, and that the index is not taken to be in a locale's order. */
-async function usesSchemaOfVersion4(cluster: ProcessCluster): Promise<void> {
-  const query = (text: string): Promise<unknown> => queryAt(cluster, 1, text);
-  await query(`ALTER EXTENSION hstore UPDATE; ALTER EXTENSION pgcrypto UPDATE;
-    CREATE INDEX ON u (digest(s, 'sha1')); DROP VIEW v;
-    INSERT INTO u VALUES ('a'), ('a') ON CONFLICT (digest(s, 'md5')) DO NOTHING;
-    CREATE EXTENSION pg_trgm; CREATE PUBLICATION alike FOR TABLE u WHERE (s <-> 'a' < 1);
-    CREATE TABLE p1 (${COLUMNS}); CREATE INDEX i ON p1 ${INDEX};
-    ALTER TABLE p ATTACH PARTITION p1 DEFAULT`);
-  expect(await query(`SELECT indexdef FROM pg_indexes WHERE tablename = 'p1'`)).toEqual([
-    [
-      `CREATE INDEX i ON public.p1 USING btree (((h -> 'a'::text)), digest(s, 'md5'::text)) WHERE (h ? 'b'::text)`,
-    ],
-  ]);
-  expect(await query(`SELECT k FROM words WHERE k < 'C' ORDER BY k`)).toEqual([
-    ['a'],
-    ['B'],
-    ['c'],
-  ]);
-  expect(await query('SELECT * FROM quorate_check_catalog()')).toEqual([]);
-}
-
 it(
   'is upgraded, taken back and upgraded again without losing data',
   { timeout: 400_000 },
@@ -288,57 +260,52 @@ it(
   },
 );
 
-// `stored-formats.test.ts` opens the data of these releases at every size.
-describe.runIf(IS_FULL_SIZE)('a cluster', { timeout: 400_000 }, () => {
-  async function startWithBank(version: number, skip: (note: string) => void) {
-    const program = await releasedProgram(commitOfRelease(version));
-    if (program === undefined) skip('this clone has no history back to that release');
-    const running = (cluster = await ProcessCluster.start({ program }));
+/** Puts a stopped node into the state of one that holds back the upgrade to the previous release. */
+async function undoFinalization(dir: string): Promise<void> {
+  const older = PREVIOUS_VERSION - 1;
+  const file = path.join(dir, 'raft/member.json');
+  const record = decodeCheckedJson(fs.readFileSync(file, 'utf8')) as MemberRecord;
+  fs.writeFileSync(file, encodeCheckedJson({ ...record, clusterVersion: older }));
+  const mark = new StateMark(NodeDisk.inBackground(path.join(dir, 'raft')));
+  await mark.read();
+  await mark.setVersion(older);
+}
+
+it(
+  'needs a full stop if the previous upgrade is not finalized',
+  { timeout: 400_000 },
+  async ({ skip }) => {
+    const previous = await releasedProgram(commitOfRelease(PREVIOUS_VERSION));
+    if (previous === undefined) skip('this clone has no history back to that release');
+    const running = (cluster = await ProcessCluster.start({ program: previous }));
     const bank = new BankWorkload(running);
     await bank.setUp();
+    await Promise.all(NODES.map((id) => running.kill(id)));
+    for (const id of NODES) await undoFinalization(running.node(id).dir);
+    for (const id of NODES) running.startNode(id, previous, HOLD);
+    await running.whenReady();
     bank.start();
     await bank.progress(10, ...NODES);
-    return { running, bank };
-  }
 
-  it('of version 4 is refused as a peer, and starts on this release after a full stop', async ({
-    skip,
-  }) => {
-    const { running, bank } = await startWithBank(4, skip);
-    await queryAt(running, 1, SCHEMA_OF_VERSION_4);
     await running.kill(1, 'SIGTERM');
     running.startNode(1, MAIN);
-    const refusal = /runs version 4, which cannot run beside version \d+ of node 1: stop all nodes/;
-    await until('the refusal', () => NODES.every((id) => refusal.test(logOf(running, id))));
+    const refusal = `of node 1 at cluster version ${PREVIOUS_VERSION - 1}: stop all nodes`;
+    await until('the refusal', () => NODES.every((id) => logOf(running, id).includes(refusal)));
     await bank.progress(5, 2, 3);
+    await running.kill(1);
+    running.startNode(1, previous);
+    await bank.progress(5, ...NODES);
+    for (const id of NODES)
+      expect(await running.status(id)).toMatchObject({ clusterVersion: PREVIOUS_VERSION - 1 });
 
-    // After SIGKILL, this release replays the logs of version 4 and recovers its transactions.
+    // After SIGKILL, this release replays the logs and recovers the transactions.
     await Promise.all(NODES.map((id) => running.kill(id)));
     for (const id of NODES) running.startNode(id, MAIN);
-    await untilClusterVersion(running, RELEASE_VERSION);
     await bank.progress(10, ...NODES);
-    await bank.stop();
-    await expectIntact(bank);
-    await usesSchemaOfVersion4(running);
-  });
-
-  it('of version 6 is upgraded through version 7, even if that step is not finalized', async ({
-    skip,
-  }) => {
-    const previous = await releasedProgram(commitOfRelease(7));
-    const { running, bank } = await startWithBank(6, skip);
-    for (const id of NODES) {
-      await running.kill(id, 'SIGTERM');
-      if (id === 3)
-        expect(await running.status(1)).toMatchObject({ version: 7, clusterVersion: 6 });
-      running.startNode(id, id === 3 ? MAIN : previous, HOLD);
-      await bank.progress(5, ...NODES);
-    }
-    await untilClusterVersion(running, 7);
-    await running.kill(3);
-    running.startNode(3, previous);
+    expect(await commandAt(running, 1, 'upgrade', 'finalize')).toMatchObject({ code: 0 });
+    await untilClusterVersion(running, RELEASE_VERSION);
     await bank.progress(5, ...NODES);
     await bank.stop();
     await expectIntact(bank);
-  });
-});
+  },
+);

@@ -12,7 +12,6 @@ import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { pieceSpanOf } from '../../storage/mvcc/large/piece-keys.ts';
 import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
-import { holdUpgrade } from './held-upgrade.ts';
 import { Setting } from './setting.ts';
 
 const SEEDS = Array.from({ length: scaledRuns(3) }, (_, i) => shiftedSeed(i + 1));
@@ -24,10 +23,14 @@ const text = (seed: string | number, bytes = 6400): string =>
 const checksum = (table: string): string =>
   `SELECT count(*), md5(string_agg(concat_ws(',', id, n, a, b), ';' ORDER BY id)) FROM ${table}`;
 
-async function start(seed: number, settings: Partial<NodeSettings> = {}, isHeld = false) {
+async function start(seed: number, settings: Partial<NodeSettings> = {}) {
   const at = await Setting.start(seed, settings);
-  if (isHeld) await holdUpgrade(at.cluster);
-  const client = await at.world.settle(at.connect(at.others[0]));
+  let client = await at.world.settle(at.connect(at.others[0]));
+  const restart = async (): Promise<void> => {
+    for (const { id } of at.cluster.machines) at.cluster.crash(id);
+    await at.cluster.start();
+    client = await at.world.settle(at.connect(at.others[0]));
+  };
   const run = async (sql: string): Promise<string> => {
     const answer = await at.world.settle(client.run(sql));
     expect(answer, sql).toMatch(/^[A-Z]{2}[A-Z ]/);
@@ -46,7 +49,7 @@ async function start(seed: number, settings: Partial<NodeSettings> = {}, isHeld 
       await at.world.settle(Promise.resolve(mvcc.scan(must(pieceSpanOf(TABLES_SPAN)), TS_MAX, {})))
     ).rows;
   };
-  return { at, world: at.world, client, run, fetched, pieces };
+  return { at, world: at.world, client, run, fetched, pieces, restart };
 }
 
 /** Returns a change that has the same effect on any table with the same rows. */
@@ -96,11 +99,8 @@ it.each(SEEDS)('restores every moment of random changes (seed %i)', async (seed)
   expect(await run(CHECK)).toBe('');
 });
 
-it.each([
-  ['stores an unchanged value once', false, 2],
-  ['writes format 1 while a node may return to version 7', true, 1],
-])('a backup %s', async (_, isHeld, format) => {
-  const { at, run } = await start(1, {}, isHeld);
+it('a backup stores an unchanged value once', async () => {
+  const { at, run } = await start(1);
   const objects = (): Buffer[] =>
     [...at.cluster.stores.objects.values()].map((each) => Buffer.from(each));
   await run("BACKUP TO 'file:b'");
@@ -108,8 +108,7 @@ it.each([
   for (let i = 0; i < 20; i++) await run('UPDATE t SET n = n + 1 WHERE id = 1');
   await run("BACKUP TO 'file:b' WITH (incremental)");
   const added = Buffer.concat(objects()).length - before;
-  expect(added < 5000).toBe(format === 2);
-  expect(Buffer.concat(objects()).includes(`{"format":${3 - format}`)).toBe(false);
+  expect(added).toBeLessThan(5000);
   await run("RESTORE TABLE t AS copy FROM 'file:b'");
   expect(await run(checksum('copy'))).toBe(await run(checksum('t')));
 });
@@ -276,9 +275,9 @@ it('fetches the values of a lookup in small groups, after a query that needed no
     ).toBe('40');
 });
 
-it('removes the orphans of version 7 once the upgrade is finalized, and nothing else', async () => {
+it('removes the orphans of version 7 after a start, and nothing else', async () => {
   const short = { historyMs: 0, retentionMs: 2000, checkpointSpreadMs: 0 };
-  const { at, world, run, pieces } = await start(1, short, true);
+  const { at, world, run, pieces, restart } = await start(1, short);
   await world.run(1000);
   const stored = await pieces(1);
   await run('DELETE FROM t WHERE id = 1; UPDATE t SET a = NULL WHERE id = 2');
@@ -294,7 +293,7 @@ it('removes the orphans of version 7 once the upgrade is finalized, and nothing 
   await run('UPDATE t SET n = 0');
   await world.run(20_000);
   expect(await run(CHECK)).toContain('orphaned');
-  await run('ALTER CLUSTER FINALIZE UPGRADE');
+  await restart();
   for (let second = 0; second < 30; second++) {
     await run('UPDATE t SET n = 0');
     await world.run(1000);

@@ -158,7 +158,7 @@ describe('a sequence with a reserve', () => {
     expect([output, await next(manager, 'wheel', 21)]).toEqual(['SELECT 4 21 22 1 2', '1']);
   });
 
-  it('is served by a transaction if the leader does not know the request, like an older release', async () => {
+  it('is served by a transaction if the leader does not answer the request', async () => {
     await busy('mixed');
     const { kv } = must(setting.cluster.at(setting.others[0]).node);
     const askPeer = kv.peers.askPeer.bind(kv.peers);

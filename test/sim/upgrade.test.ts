@@ -41,7 +41,7 @@ it('one node holds the upgrade back, until a superuser finalizes it at any node'
 
 it('a member of the previous release prevents finalization, although it answers', async () => {
   const { world, nodeAt, finalizeAt, formats, versions } = await startHeld(1);
-  const state = { isVotingMember: true, isHeld: false, mayCommit: true, record: 0 };
+  const state = { release: OLD, isVotingMember: true, isHeld: false, mayCommit: true, record: 0 };
   nodeAt(3).transport.register(MESSAGES.memberUpgrade, () => state);
   await expect(world.settle(finalizeAt(2))).rejects.toThrow(`node 3 runs version ${OLD}`);
   await world.run(3000);

@@ -68,17 +68,13 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
   return cycles;
 }
 
-/**
- * Prefers a waiter for a reservation or a turn, then the least harm, and then the youngest. A gateway of release 6
- * reports no harm and ignores it. If one of the candidates waits there, all gateways must ignore it in order to agree.
- */
+/** Prefers a waiter for a reservation or a turn, then the least harm, and then the youngest. */
 function victimOf(steps: readonly Step[], graph: Graph): TxnId {
   const waits = new Map(steps.map(({ id, at }) => [id, must(graph.get(id)?.[at])]));
   const members = [...waits.keys()];
   const reserving = members.filter((id) => must(waits.get(id)).isForReservation);
   if (reserving.length === 0) return youngestOf(members);
-  const harms = reserving.map((id) => must(waits.get(id)).harm);
-  if (!harms.every((harm) => harm !== undefined)) return youngestOf(reserving);
+  const harms = reserving.map((id) => must(must(waits.get(id)).harm));
   const least = Math.min(...harms);
   return youngestOf(reserving.filter((_, index) => harms[index] === least));
 }

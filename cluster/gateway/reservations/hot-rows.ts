@@ -29,7 +29,6 @@ interface HotGroup {
 
 export const HOT_ROWS_QUESTION = question<HotGroup, true>({
   kind: 'turn rows',
-  since: 8,
   purpose: 'Share the rows whose blocks keep forming cycles, and now take turns.',
 });
 

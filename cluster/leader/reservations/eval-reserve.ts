@@ -35,12 +35,10 @@ export function reserveRows(
   request: ReserveRequest,
   cancellation: Cancellation | undefined,
 ): MaybePromise<RangeReply> {
-  if (request.action === 'withdraw' && request.claims.length === 0) {
+  if (request.action === 'withdraw') {
     leader.reservations.withdraw(request.txnId);
     return { kind: 'done' };
   }
-  // A gateway of release 7 queues after this refusal.
-  if (request.action !== 'queue') return { kind: 'lockRefused', reason: 'notAvailable' };
   if (!request.claims.every(({ span }) => spanCovers(replica.state.descriptor, span)))
     return moved(replica);
   const reply = run(reserve(replica, leader, request, cancellation));

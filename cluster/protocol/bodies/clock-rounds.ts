@@ -9,7 +9,7 @@ export interface RoundRequest {
   readonly round: number;
   /** The timestamp to publish, or 0 for a plain gather. */
   readonly ts: Timestamp;
-  /** The number of other nodes' rounds that a delegate's round serves. An older node ignores it. */
+  /** The number of other nodes' rounds that a delegate's round serves. */
   readonly served?: number;
 }
 

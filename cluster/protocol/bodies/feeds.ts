@@ -20,8 +20,8 @@ export interface FeedPull {
   readonly wantsOld: boolean;
   /** See `FeedOptions.wantsFences`. */
   readonly wantsFences?: boolean;
-  /** True if the reader fetches large values itself. Version 7 neither sets nor honors it. */
-  readonly keepsReferences?: boolean;
+  /** The reader fetches large values itself. Without this field, release 8 would send them. */
+  readonly keepsReferences: true;
   /** Whether the receiver should wait up to `HOLD_MS` for something to report. */
   readonly mayHold: boolean;
   /** A published timestamp that the receiver should close now (FEED-2), or 0. */

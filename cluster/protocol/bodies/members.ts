@@ -56,8 +56,8 @@ export interface UpgradeRequest {
 }
 
 export interface UpgradeState {
-  /** The release of the process that answers. Version 6 omits it. */
-  readonly release?: number;
+  /** The release of the process that answers. */
+  readonly release: number;
   readonly isVotingMember: boolean;
   /** True if the node holds back automatic finalization. */
   readonly isHeld: boolean;

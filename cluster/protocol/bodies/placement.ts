@@ -70,6 +70,6 @@ export interface SpaceReport {
   readonly reserveBytes: number;
   /** True if a checkpoint or compaction is about to free space. Commits then wait instead of failing. */
   readonly isFreeing: boolean;
-  /** True if the node takes no entries of the ranges that can commit without it. Version 7 omits it. */
-  readonly isFull?: boolean;
+  /** True if the node takes no entries of the ranges that can commit without it. */
+  readonly isFull: boolean;
 }

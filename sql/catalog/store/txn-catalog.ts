@@ -21,7 +21,6 @@ import { type Key, pointSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
@@ -113,8 +112,6 @@ export class TxnCatalog {
   #localNames: Map<Key, NameEntry | undefined> | undefined;
   /** Caches the descriptors that are not in the read set. They may differ at another snapshot. */
   #queried: Map<number, { descriptor: Descriptor; ts: Timestamp | undefined }> | undefined;
-  /** Whether every schema change after the snapshot writes change markers. */
-  readonly #hasMarkers: boolean;
   /** Caches `namesIn(NO_SCHEMA)`, which most DDL needs both for event triggers and for publications. */
   #namesWithoutSchema: readonly NameEntry[] | undefined;
 
@@ -124,7 +121,6 @@ export class TxnCatalog {
     this.#kv = kv;
     this.#cache = cache;
     this.#firstEpoch = cache.epoch;
-    this.#hasMarkers = kv.clusterVersion() >= SINCE.changeMarkers;
     this.#caller = caller;
   }
 
@@ -644,7 +640,7 @@ export class TxnCatalog {
     if (isTemporaryId(id)) return this.temporary?.byId(id);
     if (this.#local?.has(id) === true) return this.#local.get(id);
     const txn = this.#txn;
-    const usesMarker = purpose === 'query' && this.#hasChanged && this.#hasMarkers;
+    const usesMarker = purpose === 'query' && this.#hasChanged;
     const known = usesMarker ? this.#queried?.get(id) : undefined;
     if (known !== undefined && known.ts === txn.snapshotTs) return known.descriptor;
     const { readCount } = txn;

@@ -70,7 +70,7 @@ export interface FilterShape {
   readonly conditions: readonly Scalar[];
   /** The sort keys that the cutoff refers to. */
   readonly order: readonly SortKeyRel[];
-  /** Set for SKIP LOCKED, where other workers take the rows that tie with the cutoff. Older releases ignore it. */
+  /** Set for SKIP LOCKED, where other workers take the rows that tie with the cutoff. */
   readonly excludesTies?: boolean;
 }
 

@@ -78,7 +78,7 @@ function voterSets(nodes: readonly NodeStatus[]): readonly (readonly number[])[]
   const all = [first, ...first.peers].map(({ nodeId }) => nodeId);
   const ranges = nodes.flatMap((node) => node.ranges);
   const byRange = new Map<number, readonly number[]>();
-  for (const { rangeId, isLeader, voters = all } of ranges) {
+  for (const { rangeId, isLeader, voters } of ranges) {
     if (isLeader || !byRange.has(rangeId))
       byRange.set(
         rangeId,

@@ -16,8 +16,8 @@ const OVERLOADED = 'its own work overloaded its CPU: look for slow statements, o
 
 /** Returns the cause and the remedy of the event loop's delay in the last minute. */
 export function causeOfDelay({ recent }: NodeStatus): string {
-  const [starvedMs = 0] = recent?.incidents?.starvedMs ?? [];
-  const [overloadedMs = 0] = recent?.incidents?.overloadedMs ?? [];
+  const [starvedMs = 0] = recent?.incidents.starvedMs ?? [];
+  const [overloadedMs = 0] = recent?.incidents.overloadedMs ?? [];
   return starvedMs > overloadedMs ? STARVED : OVERLOADED;
 }
 
@@ -73,7 +73,7 @@ function remedyFor(events: ByMinute, nodes: readonly NodeStatus[]): string {
 }
 
 function sumOf(nodes: readonly NodeStatus[], ...keys: readonly (keyof Incidents)[]): ByMinute {
-  const lists = nodes.flatMap(({ recent }) => keys.map((key) => recent?.incidents?.[key] ?? []));
+  const lists = nodes.flatMap(({ recent }) => keys.map((key) => recent?.incidents[key] ?? []));
   const length = Math.max(0, ...lists.map((list) => list.length));
   return Array.from({ length }, (_, minute) => totalOf(lists.map((list) => list[minute] ?? 0)));
 }

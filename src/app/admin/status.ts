@@ -12,8 +12,8 @@ export interface RangeStatus {
    */
   readonly start: string;
   readonly end: string;
-  /** Node ids of the voters. An older release omits this, and all nodes are then voters. */
-  readonly voters?: readonly number[];
+  /** Node ids of the voters. */
+  readonly voters: readonly number[];
   readonly isLeader: boolean;
   readonly term: number;
   readonly appliedIndex: number;
@@ -29,17 +29,17 @@ export interface RangeStatus {
 export interface NodeStatus {
   readonly nodeId: number;
   readonly clusterId: string;
-  /** The node's release, and the oldest release that a member may run. Version 3 and older report neither. */
-  readonly version?: number;
-  readonly clusterVersion?: number;
-  /** The name of the release, such as `0.7.0`. Absent in version 6 and older. */
-  readonly packageVersion?: string;
-  /** The oldest release that can open the node's directory. Absent in version 5 and older. */
-  readonly storedFormat?: number;
-  /** The value of `--auto-finalize`. Absent in version 5 and older. */
-  readonly autoFinalize?: boolean;
-  /** True from the end of the node's startup on. Version 5 and older omit this and `whyNotReady`. */
-  readonly hasStarted?: boolean;
+  /** The node's release, and the oldest release that a member may run. */
+  readonly version: number;
+  readonly clusterVersion: number;
+  /** The name of the release, such as `0.9.0`. */
+  readonly packageVersion: string;
+  /** The oldest release that can open the node's directory. */
+  readonly storedFormat: number;
+  /** The value of `--auto-finalize`. */
+  readonly autoFinalize: boolean;
+  /** True from the end of the node's startup on. */
+  readonly hasStarted: boolean;
   /** True if the node can serve a new SQL client now. Otherwise `whyNotReady` has the reason, as a sentence. */
   readonly isReady: boolean;
   readonly whyNotReady?: string | undefined;
@@ -63,7 +63,7 @@ export interface NodeStatus {
   readonly rssBytes: number;
   readonly memory: MemoryStatus;
   readonly disk: DiskSpace;
-  /** The path of the data directory. Absent in version 6 and older. */
+  /** The path of the data directory. */
   readonly dataDir?: string | undefined;
   /**
    * The V8 garbage collection pauses that were longer than every later pause, oldest first. To find the longest pause
@@ -71,24 +71,24 @@ export interface NodeStatus {
    */
   readonly gcLongest: readonly GcPause[];
   readonly ranges: readonly RangeStatus[];
-  /** The backup jobs of the whole cluster. Absent in version 3 and older, and until the node has read them. */
+  /** The backup jobs of the whole cluster. Absent until the node has read them. */
   readonly backups?: readonly BackupStatus[] | undefined;
-  /** The subscriptions that this node runs, and all that are stopped. Absent in version 3 and older. */
+  /** The subscriptions that this node runs, and all that are stopped. */
   readonly subscriptions?: readonly SubscriptionStatus[] | undefined;
-  /** The transactions and lock waits of this node's clients. Absent in version 7 and older. */
+  /** The transactions and lock waits of this node's clients. */
   readonly transactions?: OpenTransactions | undefined;
   /** Counters since the process started. The manual describes each one. */
   readonly counters: Readonly<Record<string, number>>;
-  /** The counts in each bucket of `BUCKET_BOUNDS_MS` since the process started. Absent in version 3 and older. */
-  readonly histograms?: {
+  /** The counts in each bucket of `BUCKET_BOUNDS_MS` since the process started. */
+  readonly histograms: {
     readonly responses: readonly number[];
     readonly syncs: readonly number[];
   };
-  /** The errors sent to SQL clients since the process started. Absent in version 3 and older. */
-  readonly errors?: ErrorCounts;
-  /** The lag of each node's replicas in the ranges that this node leads. Absent in version 3 and older. */
-  readonly replicationLag?: readonly ReplicationLag[];
-  /** A summary of the node's metrics history. Absent in version 3 and older. */
+  /** The errors sent to SQL clients since the process started. */
+  readonly errors: ErrorCounts;
+  /** The lag of each node's replicas in the ranges that this node leads. */
+  readonly replicationLag: readonly ReplicationLag[];
+  /** A summary of the node's metrics history. */
   readonly recent?: RecentStatus;
 }
 
@@ -121,8 +121,7 @@ export interface RecentStatus {
   readonly loopDelayMs?: number | undefined;
   /** When the disk will be full, if it keeps filling as in the last hour. */
   readonly diskFullInMs?: number | undefined;
-  /** Absent in version 4. */
-  readonly incidents?: Incidents;
+  readonly incidents: Incidents;
 }
 
 /** Each list has a value for each of the last 15 minutes, newest first, without the zeros at its end. */

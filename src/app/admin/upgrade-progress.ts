@@ -28,14 +28,14 @@ export interface UpgradeProgress {
   readonly nodes: readonly NodeProgress[];
 }
 
-/** Returns undefined if no node has reported its version. */
+/** Returns undefined if no node has reported its status. */
 export function upgradeProgressOf(
   queried: readonly Pick<QueriedNode, 'status'>[],
 ): UpgradeProgress | undefined {
-  const statuses = queried.flatMap(({ status }) => (status?.version === undefined ? [] : status));
+  const statuses = queried.flatMap(({ status }) => status ?? []);
   if (statuses.length === 0) return undefined;
-  const clusterVersion = Math.max(...statuses.map((status) => status.clusterVersion ?? 0));
-  const targetVersion = Math.max(...statuses.map(({ version = 0 }) => version));
+  const clusterVersion = Math.max(...statuses.map((status) => status.clusterVersion));
+  const targetVersion = Math.max(...statuses.map(({ version }) => version));
   const ids = new Set(
     statuses.flatMap((status) => [status, ...status.peers]).map(({ nodeId }) => nodeId),
   );
@@ -74,14 +74,14 @@ function nodeProgressOf(
   status: NodeStatus | undefined,
   clusterVersion: number,
 ): NodeProgress {
-  if (status?.version === undefined) {
+  if (status === undefined) {
     const summary = `node ${nodeId}  version unknown: it was not asked, or did not answer`;
     return { nodeId, version: null, canReturnTo: null, isHolding: false, summary };
   }
-  const { version, storedFormat = version, autoFinalize = true } = status;
+  const { version, storedFormat, autoFinalize } = status;
   const isOpen = clusterVersion < version;
   const canReturnTo = isOpen && storedFormat < version ? storedFormat : null;
-  const isPrepared = isOpen && status.storedFormat === version;
+  const isPrepared = isOpen && storedFormat === version;
   const summary = [
     `node ${nodeId}  version ${version}`,
     ...(canReturnTo === null ? [] : [`can return to version ${canReturnTo}`]),

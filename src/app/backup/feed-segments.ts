@@ -6,7 +6,6 @@ import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { SegmentWriter } from '../../../storage/backup/writers.ts';
 import type { FeedBatch, FeedChange, KvFeed } from '../../../base/kv/kv-feed.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { BackupHost, Wakeup } from './backup-host.ts';
 import { BACKED_UP_SPANS } from './full-scan.ts';
 
@@ -53,7 +52,7 @@ export class FeedSegments {
     this.#feed = host.kv.feed({
       spans: BACKED_UP_SPANS,
       after: end.ts,
-      largeValues: target.release() >= SINCE.backupReferences ? 'new' : 'all',
+      largeValues: 'new',
       isPrompt,
       purpose: 'backup',
       signal,

@@ -31,7 +31,7 @@ const NO_METRICS_WARNING = 'is connected but reports no metrics: check its load 
 export function readingOf(status: NodeStatus): Reading {
   const samples = metricsOf(status).matchAll(/^(\w+) (\S+)$/gm);
   const alike = new Map(
-    status.ranges.map((range) => [`${range.isLeader} ${range.voters?.join() ?? ''}`, range]),
+    status.ranges.map((range) => [`${range.isLeader} ${range.voters.join()}`, range]),
   );
   return {
     status: { ...status, ranges: [...alike.values()] },

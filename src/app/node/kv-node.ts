@@ -409,7 +409,6 @@ export abstract class KvNode {
       log: this.raftLog,
       disk: this.disks,
       kv: this.kv,
-      version: this.version,
       feedRetentionMs: this.config.settings.feedRetentionMs,
       onFatal: this.#onFatal,
     });

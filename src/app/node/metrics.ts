@@ -28,12 +28,12 @@ export const STATUS_GAUGES: readonly Gauge[] = [
   [
     'quorate_build_info',
     'Always 1. The label "version" names the release that this node runs.',
-    ({ packageVersion: version }) => (version === undefined ? [] : [[{ version }, 1]]),
+    ({ packageVersion: version }) => [[{ version }, 1]],
   ],
   [
     'quorate_cluster_version',
     'Oldest version that a member may run. It rises when an upgrade is finalized.',
-    (s) => s.clusterVersion ?? [],
+    (s) => s.clusterVersion,
   ],
   ['quorate_ready', '1 if the node can serve SQL now, otherwise 0.', (s) => Number(s.isReady)],
   [
@@ -205,13 +205,11 @@ export function metricsOf(status: NodeStatus): string {
 
 /** Lists the classes without errors too, because Prometheus sees no increase in the first sample of a series. */
 function errorFamily({ errors }: NodeStatus): string {
-  if (errors === undefined) return '';
   const samples = ERROR_CLASS_NAMES.map((name): Sample => [{ class: name }, errors[name] ?? 0]);
   return metricFamily({ name: ERRORS_METRIC.name, type: 'counter' }, ERRORS_METRIC.help, samples);
 }
 
 function histogramFamilies({ histograms, counters }: NodeStatus): string[] {
-  if (histograms === undefined) return [];
   return HISTOGRAMS.map(({ name, help, field, sum }) => {
     let total = 0;
     const buckets = histograms[field].map((count, i) => {
@@ -242,9 +240,9 @@ function perPeer(read: (peer: PeerStatus) => number | undefined): (status: NodeS
 /** A node that leads no range reports zero for itself, so that the metric exists on every node. */
 function perReplica(read: (lag: ReplicationLag) => number): (status: NodeStatus) => Sample[] {
   return ({ nodeId, replicationLag }) =>
-    replicationLag?.length === 0
+    replicationLag.length === 0
       ? [[{ node: nodeId }, 0]]
-      : (replicationLag ?? []).map((lag) => [{ node: lag.nodeId }, read(lag)]);
+      : replicationLag.map((lag) => [{ node: lag.nodeId }, read(lag)]);
 }
 
 function perBackup(

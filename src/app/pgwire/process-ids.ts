@@ -2,8 +2,8 @@
  * Process ids identify connections in `pg_backend_pid()` and in cancel requests. They are positive 32-bit signed
  * integers, unique in the cluster: a connection's serial number times a factor, plus its node's id.
  *
- * Nodes with an id below 128 use the lower half of the range and the factor 128, like version 5, so their process
- * ids do not collide during a rolling upgrade. The other nodes use the upper half and the factor 4096.
+ * Nodes with an id below 128 use the lower half of the range and the factor 128. The other nodes use the upper half
+ * and the factor 4096. All releases in a cluster must use the same rule, or their process ids collide.
  */
 const HALF = 2 ** 30;
 const SMALL_FACTOR = 128;

@@ -1,13 +1,10 @@
 /** Reads large values from their pieces. */
 import type { LargeValue } from '../../../base/kv/value-references.ts';
-import { hasReferences, referencesOf, withContents } from '../../../base/kv/value-references.ts';
-import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { pieceKeysOf } from './piece-keys.ts';
-import type { KeyVersion } from '../mvcc-types.ts';
 import { assert } from '../../../base/assert.ts';
 import { abandon, isPromise } from '../../../base/maybe-promise.ts';
 
@@ -57,34 +54,4 @@ export function readWithoutWaiting(store: Store, reference: LargeValue): Uint8Ar
 function joined(pieces: readonly (Uint8Array | undefined)[]): Uint8Array | undefined {
   if (pieces.length === 1) return pieces[0];
   return pieces.every((piece) => piece !== undefined) ? Buffer.concat(pieces) : undefined;
-}
-
-/** Returns a stored value with all its large values, or undefined if one is missing. */
-function* readWholeRow(store: Store, key: Key, value: Uint8Array): Steps<Uint8Array | undefined> {
-  const references = referencesOf(key, value);
-  if (references.length === 0) return value;
-  const contents = yield* readLargeValues(store, references);
-  if (!contents.every((content) => content !== undefined)) return undefined;
-  return withContents(value, references, contents);
-}
-
-/** Returns the changes with whole rows, or undefined if a large value is missing. */
-export function* wholeChanges(
-  store: Store,
-  changes: readonly KeyVersion[],
-): Steps<readonly KeyVersion[] | undefined> {
-  if (!changes.some(({ key, value, old }) => refers(key, value) || refers(key, old)))
-    return changes;
-  const whole: KeyVersion[] = [];
-  for (const change of changes) {
-    const value = change.value && (yield* readWholeRow(store, change.key, change.value));
-    const old = change.old && (yield* readWholeRow(store, change.key, change.old));
-    if ((change.value && !value) || (change.old && !old)) return undefined;
-    whole.push({ ...change, value, old });
-  }
-  return whole;
-}
-
-function refers(key: Key, value: Uint8Array | undefined): boolean {
-  return value !== undefined && hasReferences(key, value);
 }

@@ -168,13 +168,24 @@ function summaryOf(nodes: readonly (NodeStatus | undefined)[]): string {
   );
 }
 
+function noIncidents(): Incidents {
+  return { unavailable: [], noQuorumMs: [], elections: [], starvedMs: [], overloadedMs: [] };
+}
+
 function recently(changes: Partial<RecentStatus>): Partial<NodeStatus> {
-  return { recent: { responseTimes: [], responses: 1000, errors: {}, ...changes } };
+  return {
+    recent: {
+      responseTimes: [],
+      responses: 1000,
+      errors: {},
+      incidents: noIncidents(),
+      ...changes,
+    },
+  };
 }
 
 function after(changes: Partial<Incidents>): Partial<NodeStatus> {
-  const none = { unavailable: [], noQuorumMs: [], elections: [], starvedMs: [], overloadedMs: [] };
-  return recently({ incidents: { ...none, ...changes } });
+  return recently({ incidents: { ...noIncidents(), ...changes } });
 }
 
 function responsesOf(count: number, ms: number): Partial<NodeStatus> {

@@ -32,11 +32,11 @@ it('assumes that a restarted peer has returned to the previous release, until it
   expect([version.of(B), version.releaseOf(B)]).toEqual([OLD, OLD]);
 });
 
-it('is announced as the oldest peer version at least, so that the peers refuse older members', () => {
+it('stays below the oldest peer version in an old directory, until the upgrade is finalized', () => {
   const { membership, version } = start(OLD - 1);
   membership.current = { ...membership.current, version: 1, clusterVersion: OLD - 1 };
-  version.note(B, runs(OLD, 1, OLD - 1));
-  expect(version.own.cluster).toBe(OLD);
+  version.note(B, runs(NEW, 1, OLD - 1));
+  expect(version.own.cluster).toBe(OLD - 1);
 });
 
 it('is learned from a peer or from the record, and never falls', () => {

@@ -15,7 +15,6 @@ function wait(waiter: string, holder: string, harm?: number): LockWaits {
 test.each([
   ['the least harm', 1, 3, 'abc'],
   ['the youngest of equal harm', 2, 2, 'bca'],
-  ['the youngest if a gateway reports no harm', 1, undefined, 'bca'],
 ])('among the waiters for reservations, the victim is %s', (_, ofA, ofB, cycle) => {
   const reservationWaits = [wait('a', 'b', ofA), wait('b', 'c', ofB)];
   const cycles = findCycles([{ waits: [wait('c', 'a')], reservationWaits, aliases: [] }]);

@@ -113,7 +113,7 @@ describe('peers', () => {
     }
     const rest =
       `which cannot run beside version ${RELEASE_VERSION} of node 1: stop all nodes, then start them all with version ${RELEASE_VERSION}; ` +
-      `or upgrade all older nodes to version ${OLDEST_PEER_VERSION} first`;
+      `or run version ${OLDEST_PEER_VERSION} on all nodes, and finalize that upgrade first`;
     expect(a.logLines).toEqual([
       `network: refused 127.0.0.1: node 2 runs version 1, ${rest}`,
       `network: refused 127.0.0.1: node 2 runs version 4, ${rest}`,

@@ -12,10 +12,17 @@ const range = {
   appliedIndex: 1,
   commitIndex: 1,
   lastIndex: 1,
+  voters: [1, 2, 3],
 };
 const status: NodeStatus = {
   nodeId: 1,
   clusterId: 'a "b" \\ \n c',
+  version: 9,
+  clusterVersion: 9,
+  packageVersion: '0.9.0',
+  storedFormat: 9,
+  autoFinalize: true,
+  hasStarted: true,
   isReady: true,
   waitsFor: undefined,
   warnings: [],

@@ -16,7 +16,7 @@ const REFUSAL = 'refused';
 const UNPRINTABLE = /\p{C}/gu;
 
 export interface Hello {
-  /** The cluster version as the sender knows it. A node whose release is below it refuses the hello. */
+  /** The sender's `oldestPeerAt`. A node whose release is below it refuses the hello. */
   readonly protocol: number;
   readonly clusterId: string;
   /** The sender's node id as written, which may not be that of a member. */
@@ -27,6 +27,14 @@ export interface Hello {
   readonly introduction: string;
   /** The sender's release. */
   readonly newest: number;
+}
+
+/**
+ * Returns the oldest release that a node connects to. Below `OLDEST_PEER_VERSION`, that is only its own: the previous
+ * release would link it to older members, whose leases and schema changes follow other rules.
+ */
+export function oldestPeerAt(clusterVersion: number): number {
+  return clusterVersion < OLDEST_PEER_VERSION ? RELEASE_VERSION : clusterVersion;
 }
 
 export function encodeHello(of: {
@@ -79,14 +87,19 @@ export function helloProblem(
     const cause = `if it joined while node ${self} was down, node ${self} will learn of it from the other members, or when started with --join; otherwise, all nodes need the same --init-nodes`;
     return `node ${from} is not a member known to node ${self}: ${cause}`;
   }
-  if (newest < OLDEST_PEER_VERSION) {
-    return (
-      `node ${from} runs version ${newest}, which cannot run beside version ${RELEASE_VERSION} of node ${self}: ` +
-      `stop all nodes, then start them all with version ${RELEASE_VERSION}; or upgrade all older nodes to version ${OLDEST_PEER_VERSION} first`
-    );
-  }
+  if (newest < OLDEST_PEER_VERSION) return fullStopReason(from, newest, self, '');
+  if (own.protocol < OLDEST_PEER_VERSION && newest < RELEASE_VERSION)
+    return fullStopReason(from, newest, self, ` at cluster version ${own.protocol}`);
   if (protocol > RELEASE_VERSION) return outdatedNodeReason(self, RELEASE_VERSION, protocol);
   return newest < own.protocol ? outdatedNodeReason(from, newest, own.protocol) : undefined;
+}
+
+function fullStopReason(from: string, release: number, self: string, condition: string): string {
+  return (
+    `node ${from} runs version ${release}, which cannot run beside version ${RELEASE_VERSION} of node ${self}${condition}: ` +
+    `stop all nodes, then start them all with version ${RELEASE_VERSION}; ` +
+    `or run version ${OLDEST_PEER_VERSION} on all nodes, and finalize that upgrade first`
+  );
 }
 
 function outdatedNodeReason(id: string, release: number, clusterVersion: number): string {

@@ -31,6 +31,7 @@ import {
   decodeRefusal,
   encodeRefusal,
   helloProblem,
+  oldestPeerAt,
   removedNodeReason,
 } from './peer-hello.ts';
 import type { Hello } from './peer-hello.ts';
@@ -181,7 +182,7 @@ export class TcpNetwork implements Network {
           this.#log.info({ peer: peer.id }, 'network: replacing a silent connection to a peer');
           onTimeout?.();
         },
-        protocol: () => this.#clusterVersion,
+        protocol: () => oldestPeerAt(this.#clusterVersion),
         introduction: () => handlers.introduction.own(),
         onChange: () => this.#onChange(peer.id),
         onRefused: (reason) => {

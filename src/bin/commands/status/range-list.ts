@@ -31,7 +31,7 @@ export interface ListedRange {
 
 const NAMES_MS = 10_000;
 
-/** Returns undefined if the node cannot tell, as when it runs an older release or the catalog is unavailable. */
+/** Returns undefined if the node cannot tell, as when the catalog is unavailable. */
 export async function readRangeNames(client: WireClient): Promise<RangeNames | undefined> {
   const result = await queryWithin(client, 'SHOW RANGES BY TABLE', NAMES_MS).catch(() => undefined);
   if (result === undefined) return undefined;

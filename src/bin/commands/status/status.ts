@@ -103,9 +103,7 @@ function leaderCount({ ranges }: NodeStatus): number {
 }
 
 function versionsOf({ packageVersion, version, clusterVersion }: NodeStatus): string {
-  if (version === undefined || clusterVersion === undefined) return '';
-  const name = packageVersion === undefined ? '' : `  quorate ${packageVersion}`;
-  return `  version ${version}  cluster version ${clusterVersion}${name}`;
+  return `  version ${version}  cluster version ${clusterVersion}  quorate ${packageVersion}`;
 }
 
 function whyLines(ranges: readonly ListedRange[]): readonly string[] {

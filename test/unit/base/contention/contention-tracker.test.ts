@@ -92,11 +92,4 @@ describe('optimistic locks', () => {
     node.time.ms++;
     expect(commitsNeeded(peer)).toBeLessThanOrEqual(2);
   });
-
-  it('ignore the evidence about statements that release 7 sends', async () => {
-    const [node] = await optimisticPair();
-    const until = { outsider: node.time.ms + 1, write: node.time.ms + 1 };
-    node.tracker.merge([{ statement: 's', table: 1, until, written: 1, writing: 1 }]);
-    expect(commitsNeeded(node)).toBe(0);
-  });
 });
