@@ -41,6 +41,8 @@ module.exports = async function probe({ createCluster, explore, DatabaseError })
 
   const file = `${process.env.PROBE_OUTPUT}.image`;
   await cluster.saveImage(file);
+  // Images and messages share a codec, which writes a `Buffer` as its JSON if it does not recognize it as bytes.
+  seen.hasJsonBuffers = fs.readFileSync(file, 'latin1').includes('type\xa6Buffer');
   await cluster.close();
   const copy = await createCluster({ image: file });
   // The test that runs this file has saved that image with Node.js.
