@@ -59,6 +59,8 @@ const product: RolldownOptions = {
     comments: false,
     // Node's global `Buffer` is a getter, which V8 would call for every use.
     intro: 'const { Buffer } = globalThis;',
+    // A shared chunk exports getters, which would slow down a transaction by a tenth. No export is ever reassigned.
+    outro: ({ isEntry }) => (isEntry ? '' : 'module.exports = { ...exports };'),
     sourcemap: true,
     sourcemapExcludeSources: true,
   },

@@ -212,6 +212,19 @@ it('has one copy of the database, and no benchmark that needs a clone', () => {
   expect(filesWith(/^\/\/ bench\/(results|targets|cost)\//m)).toEqual([]);
 });
 
+it('copies the exports of a chunk only once they are final', () => {
+  const chunks = scripts().filter((file) => file.startsWith('dist/chunks/'));
+  const unset = node(
+    '--print',
+    `${JSON.stringify(chunks)}.filter((file) => Object.values(require('./${PACKAGE}/' + file)).includes(undefined))`,
+  );
+  expect(unset).toBe('[]\n');
+  const sources = fs.globSync('{base,storage,cluster,sql,src,bench}/**/*.ts', { cwd: ROOT });
+  const isMutable = (file: string) =>
+    /^export (let|var) /m.test(fs.readFileSync(path.join(ROOT, file), 'utf8'));
+  expect(sources.filter(isMutable)).toEqual([]);
+});
+
 it('finds the libraries that it loads on first use', () => {
   const output = runModule(`
     import { createCluster } from 'quorate/testing';
