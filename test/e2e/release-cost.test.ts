@@ -22,8 +22,8 @@ import { commitOfRelease, install, sourceOf } from '../support/released-program.
 const REPEATS_WITHIN_PERCENT = 1;
 
 /** The present `bench/cost` replaces the release's, so that both are measured alike. */
-function prepare(dir: string, source: Buffer): void {
-  install(source, dir);
+async function prepare(dir: string, source: Buffer): Promise<void> {
+  await install(source, dir);
   fs.rmSync(path.join(dir, 'bench/cost'), { recursive: true });
   fs.cpSync(path.join(ROOT, 'bench/cost'), path.join(dir, 'bench/cost'), { recursive: true });
 }
@@ -34,7 +34,7 @@ it('the recorded counts are those of the last release', { timeout: 900_000 }, as
   // Not in `node_modules`, where the counts would take the simulator for a library of the server.
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-release-'));
   onTestFinished(() => fs.rmSync(dir, { recursive: true, force: true }));
-  prepare(dir, source);
+  await prepare(dir, source);
   const measured = await measure(dir);
   if (process.env['MEASURE_RELEASE'] === '1') writeRecord(RELEASE_RECORD, { commit, ...measured });
   const recorded = readRecord(RELEASE_RECORD);

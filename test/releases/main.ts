@@ -33,7 +33,7 @@ async function namesIn(commit: string): Promise<Record<string, string[]>> {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-release-'));
   try {
     const source = must(sourceOf(commit), `the clone does not contain commit ${commit}`);
-    install(source, dir);
+    await install(source, dir);
     const paths = MODULES.map((name) => `./sql/${name}.ts`);
     const lines = paths.map((each) => `export * from '${each}';`);
     fs.writeFileSync(path.join(dir, 'registries.ts'), lines.join('\n'));

@@ -2,11 +2,12 @@
  * Builds the program of an earlier commit with its own dependencies, for tests of mixed-version clusters. The build is
  * cached in `node_modules` for later runs.
  */
-import { execFileSync, execSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { build } from 'rolldown';
 import { must } from '../../base/assert.ts';
+import { installLockedPackages } from './locked-packages.ts';
 import { ROOT } from './project-root.ts';
 
 /** The commit of each release that tests run, by version. */
@@ -27,7 +28,7 @@ export async function releasedProgram(commit: string): Promise<string | undefine
   if (source === undefined) return undefined;
   fs.mkdirSync(path.dirname(dir), { recursive: true });
   const made = fs.mkdtempSync(`${dir}-`);
-  install(source, made);
+  await install(source, made);
   // Bundled, a node starts several times faster than from a thousand modules.
   await build({
     cwd: made,
@@ -43,11 +44,9 @@ export async function releasedProgram(commit: string): Promise<string | undefine
 }
 
 /** Unpacks the result of `sourceOf`, and installs the packages of its lock file. It may not run with newer ones. */
-export function install(source: Buffer, dir: string): void {
+export async function install(source: Buffer, dir: string): Promise<void> {
   execFileSync('tar', ['-x', '-C', dir], { input: source });
-  execSync('npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund', {
-    cwd: dir,
-  });
+  await installLockedPackages(dir);
 }
 
 /** Returns a tar archive of the commit's product, or undefined if the clone does not contain the commit. */

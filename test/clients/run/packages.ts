@@ -8,10 +8,10 @@ import path from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { must } from '../../../base/assert.ts';
+import { NPM_FLAGS, installLockedPackages } from '../../support/locked-packages.ts';
 import { ROOT } from '../../support/project-root.ts';
 
 export const FOLDER = path.join(ROOT, 'test/clients');
-const NPM_FLAGS = ['--no-audit', '--no-fund', '--ignore-scripts', '--loglevel=error'];
 const run = promisify(execFile);
 
 export interface Requirements {
@@ -37,38 +37,7 @@ export async function installNodePackages(folder = ''): Promise<void> {
     (file) => fs.statSync(path.join(FOLDER, folder, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
   );
   if (must(wanted) <= must(installed)) return;
-  const cwd = path.join(FOLDER, folder);
-  // npm prefers this file to package-lock.json.
-  const shrinkwrap = path.join(cwd, 'npm-shrinkwrap.json');
-  fs.writeFileSync(shrinkwrap, await lockWithAddresses(cwd));
-  // Tests run without NODE_EXTRA_CA_CERTS (`child-environment.ts`), but the registry may need it.
-  const env = { NODE_EXTRA_CA_CERTS: process.env.REGISTRY_CA_CERTS, ...process.env };
-  try {
-    await run('npm', ['ci', ...NPM_FLAGS], { cwd, env });
-  } finally {
-    fs.rmSync(shrinkwrap);
-  }
-}
-
-/**
- * Returns a folder's lock file with the address of each archive in the configured registry. Without addresses, npm
- * downloads and parses the list of all versions of each package, which costs more than the rest of the installation.
- */
-async function lockWithAddresses(cwd: string): Promise<string> {
-  const { stdout } = await run('npm', ['config', 'get', 'registry'], { cwd });
-  const registry = stdout.trim().replace(/\/$/u, '');
-  const lock = JSON.parse(fs.readFileSync(path.join(cwd, 'package-lock.json'), 'utf8')) as {
-    packages: Record<
-      string,
-      { name?: string; version: string; integrity?: string; resolved?: string }
-    >;
-  };
-  for (const [folder, entry] of Object.entries(lock.packages)) {
-    if (entry.integrity === undefined) continue;
-    const name = entry.name ?? must(folder.split('node_modules/').at(-1));
-    entry.resolved ??= `${registry}/${name}/-/${path.basename(name)}-${entry.version}.tgz`;
-  }
-  return JSON.stringify(lock);
+  await installLockedPackages(path.join(FOLDER, folder));
 }
 
 /** The directory of `npm-prefix` and conda-forge packages. */
