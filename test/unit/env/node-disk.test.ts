@@ -1,4 +1,5 @@
 /** Tests the disk port on a real directory. */
+import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -32,6 +33,23 @@ function pathOf(fd: string): string | undefined {
 }
 
 describe('files', () => {
+  it('do not end the process if they are dropped without being closed', () => {
+    const module = new URL('../../../base/env/node/disk/node-disk.ts', import.meta.url);
+    const script = `
+      import { NodeDisk } from ${JSON.stringify(module)};
+      const disk = new NodeDisk(${JSON.stringify(dir)});
+      const files = [new WeakRef(await disk.create('a', 1)), new WeakRef(await disk.open('a'))];
+      do await gc({ execution: 'async' });
+      while (files.some((file) => file.deref() !== undefined));
+      await gc({ execution: 'async' });
+      await disk.list();`;
+    const args = ['--expose-gc', '--input-type=module', '--eval', script];
+    expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({
+      status: 0,
+      stderr: '',
+    });
+  });
+
   it('are preallocated with zeros, written at any offset, and read back', async () => {
     const disk = new NodeDisk(dir);
     const size = (1 << 20) + 77;

@@ -32,6 +32,14 @@ const ZEROS = Buffer.alloc(1 << 20);
 
 const fdatasync = promisify(fs.fdatasync);
 
+/**
+ * Closes the files that a caller has dropped after a failure, such as a corrupt log. Node.js would otherwise throw an
+ * uncaught error when it collects their handles, which would end the process before it has handled the first failure.
+ */
+const ABANDONED = new FinalizationRegistry<fs.promises.FileHandle>(
+  (handle) => void handle.close().catch(() => undefined),
+);
+
 type Mode = Pick<SyncMode, 'next' | 'note'>;
 
 export class NodeDisk implements Disk {
@@ -174,6 +182,7 @@ class NodeDiskFile implements DiskFile {
     this.#handle = file.handle;
     this.#hasDsync = file.hasDsync;
     this.#mode = mode;
+    ABANDONED.register(this, file.handle);
   }
 
   size(): Promise<number> {
