@@ -1,6 +1,6 @@
 /** Starts nodes with `--memory 512MiB` under an operating system limit (RLIMIT_DATA, set by `prlimit`). */
 import { spawnSync } from 'node:child_process';
-import { heapFlags } from '../../src/app/node/memory-shares.ts';
+import { allocatorSettings, heapFlags } from '../../src/app/node/memory-shares.ts';
 import { ProcessCluster } from './process-cluster.ts';
 
 const BUDGET_BYTES = 512 << 20;
@@ -18,7 +18,11 @@ export function startCapped(nodes: number, flags: readonly string[] = []): Promi
     prepare: () =>
       Promise.resolve({
         prefix: ['prlimit', `--data=${BUDGET_BYTES + STACKS_BYTES + CODE_RANGE_BYTES}`],
-        environment: { NODE_OPTIONS: heapFlags(BUDGET_BYTES).join(' ') },
+        // A supervisor gives its nodes the same environment.
+        environment: {
+          ...allocatorSettings(BUDGET_BYTES),
+          NODE_OPTIONS: heapFlags(BUDGET_BYTES).join(' '),
+        },
       }),
   });
 }

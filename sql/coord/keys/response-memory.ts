@@ -2,6 +2,7 @@
  * The memory of the response that one call or watch is building, including room for its encoding. Half-built responses
  * could wait for each other forever. So after a refusal, the owner drops what it has built, waits, and starts again.
  */
+import { makeHeapRoomFor } from '../../../base/heap-gauge.ts';
 import { KeyError } from './key-errors.ts';
 import type { KeyMemory } from './key-memory.ts';
 import type { KeyValue } from './key-requests.ts';
@@ -95,6 +96,8 @@ export class ResponseMemory {
   #charge(bytes: number): boolean {
     if (!this.#node.takeForCall(bytes - this.#chargedBytes, bytes <= this.#smallBytes))
       return false;
+    // The buffers of earlier responses are no longer charged, but V8 may not have freed them.
+    makeHeapRoomFor(bytes - this.#chargedBytes);
     this.#chargedBytes = bytes;
     return true;
   }
