@@ -27,6 +27,8 @@ import { renameNow } from '../../../base/env/node/disk/rename.ts';
 /** X.509's limit on the length of a common name. */
 const ROLE_CHARS_MAX = 64;
 const HOST_NAME = /^(\*\.)?[a-z0-9_]([a-z0-9_-]*[a-z0-9])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9])?)*$/i;
+/** The key types and curves with which Web Crypto can sign a certificate. */
+const SIGNING_KEYS = ['rsa', 'ed25519', 'prime256v1', 'secp384r1', 'secp521r1'];
 const KEY_MODE = 0o600;
 const CERTIFICATE_MODE = 0o644;
 
@@ -138,6 +140,13 @@ function readAuthority({ caDir }: CertOptions): { authority: IssuedPair; trusted
   if (Date.parse(own.validTo) <= Date.now()) {
     throw new CertificateError(
       `the CA certificate in ${file} has expired: create a new one with "quorate cert ca --certs ${caDir} --overwrite"`,
+    );
+  }
+  const { asymmetricKeyType: type, asymmetricKeyDetails: details } = privateKey;
+  const kind = details?.namedCurve ?? type ?? '';
+  if (!SIGNING_KEYS.includes(kind)) {
+    throw new CertificateError(
+      `cannot sign with the ${kind} key in ${keyFile}: use a CA with an RSA, Ed25519, P-256, P-384 or P-521 key, or issue the certificate with openssl`,
     );
   }
   return { authority: { certificate: own.toString(), key }, trusted };

@@ -197,3 +197,28 @@ describe('explains why no certificate can be created:', () => {
     expect(await refused(...args)).toContain(message);
   });
 });
+
+describe.skipIf(LACKS.openssl)("another program's CA", () => {
+  const makeCa = (...key: string[]): string =>
+    openssl(
+      ...'req -x509 -nodes -keyout ca.key -out ca.crt -subj /CN=x -newkey'.split(' '),
+      ...key,
+    );
+  const curve = (name: string): string[] => ['ec', '-pkeyopt', `ec_paramgen_curve:${name}`];
+
+  it.each([['rsa:2048'], ['ed25519'], curve('P-384'), curve('P-521')])(
+    'signs with %s %s %s',
+    async (...key) => {
+      makeCa(...key);
+      await cert('node', 'localhost', '--certs', 'DIR');
+      expect(openssl('verify', '-CAfile', 'ca.crt', 'node.crt')).toContain('OK');
+    },
+  );
+
+  it('is refused if its key is of another kind', async () => {
+    makeCa(...curve('secp256k1'));
+    expect(await refused('node', 'localhost', '--certs', 'DIR')).toMatch(
+      /^cannot sign with the secp256k1 key in DIR.ca\.key/,
+    );
+  });
+});
