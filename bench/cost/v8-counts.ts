@@ -20,9 +20,7 @@ export const TOTAL = 'total';
 const SAMPLE_BYTES = 1024;
 const SAMPLE_MICROS = 200;
 const ROOT_URL = new URL('../../', import.meta.url).href;
-/** The bundle lacks the simulator's hooks. */
-const NOT_THE_SERVER =
-  /^(bench|base\/sim-hooks|src\/app\/(sim|client)|node_modules\/pg-protocol)\//;
+const NOT_THE_SERVER = /^(bench|src\/app\/(sim|client)|node_modules\/pg-protocol)\//;
 
 /** Returns undefined for Node.js's own modules and V8's builtins. */
 function fileOf(url: string): string | undefined {
