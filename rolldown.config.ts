@@ -53,7 +53,8 @@ const product: RolldownOptions = {
     // Jest can load only CommonJS, and `import` can load both kinds.
     format: 'cjs',
     strict: true,
-    chunkFileNames: 'chunks/[name]-[hash].js',
+    // In a linked package, Jest would pass every `.js` file through Babel.
+    chunkFileNames: 'chunks/[name]-[hash].cjs',
     // V8 stores a source with any other character at two bytes for each.
     charset: 'ascii',
     comments: false,

@@ -1,8 +1,9 @@
 // Makes a fresh clone runnable: installs the locked packages and builds, each only if its inputs have changed. It is
-// plain JavaScript, so that an old Node.js gets as far as the check of its version.
+// plain JavaScript, so that an old Node.js gets as far as the check of its version. For the same reason, it must not
+// import a newer function by name.
 import './entries/require-node.mjs';
 import { execSync } from 'node:child_process';
-import { globSync, statSync } from 'node:fs';
+import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 
@@ -24,7 +25,7 @@ if (newest(SOURCES) > newest(BUILT)) {
 
 /** Returns the latest modification time of the matching files and folders, or 0 if there is none. */
 function newest(patterns) {
-  return Math.max(0, ...globSync(patterns).map((file) => statSync(file).mtimeMs));
+  return Math.max(0, ...fs.globSync(patterns).map((file) => fs.statSync(file).mtimeMs));
 }
 
 /** Uses a shell, because on Windows npm is a batch file. */

@@ -35,7 +35,7 @@ function read(file: string): string {
   return fs.readFileSync(path.join(dir, PACKAGE, file), 'utf8');
 }
 
-const scripts = (): string[] => files.filter((file) => /^dist\/.*\.js$/.test(file));
+const scripts = (): string[] => files.filter((file) => /^dist\/.*\.c?js$/.test(file));
 
 function quorate(...args: string[]): string {
   return node(`${PACKAGE}/dist/src/bin/quorate.js`, ...args);
@@ -93,7 +93,7 @@ it('has the compiled program, and neither tests nor sources', () => {
   const page = 'dist/src/app/console/page/';
   const others = files.filter(
     (file) =>
-      !/^dist\/(chunks|src)\/.*\.(js|js\.map|d\.ts)$/.test(file) &&
+      !/^dist\/(chunks|src)\/.*\.(c?js|c?js\.map|d\.ts)$/.test(file) &&
       !file.startsWith(page) &&
       !/^(docs|examples)\/|^bench\/results\.md$/.test(file),
   );
