@@ -242,7 +242,7 @@ describe('counters', () => {
     const lagging = () =>
       must(cluster.at(leader).node)
         .status()
-        .replicationLag?.filter(({ ms }) => ms > 0);
+        .replicationLag.filter(({ ms }) => ms > 0);
     await world.run(5000);
     expect(lagging()).toEqual([]);
     cluster.at(slow).syncDelayMs = () => 3000;

@@ -225,7 +225,7 @@ it('suggests accept-loss when the node that joined a one-node cluster loses its 
   const cluster = new EmbeddedCluster(world, { size: 1 });
   await cluster.start();
   const id = await cluster.join();
-  const voters = (): number => must(cluster.at(1).node).status().ranges[0]?.voters?.length ?? 0;
+  const voters = (): number => must(cluster.at(1).node).status().ranges[0]?.voters.length ?? 0;
   expect(await world.run(20_000, () => voters() === 2)).toBe(true);
   await world.run(1000);
   cluster.replaceDisk(id);

@@ -45,7 +45,7 @@ export function diagnose(asked: readonly QueriedNode[]): Diagnosis {
 
 /** Returns how far a node's replicas are behind, or undefined if no leader reports on it. */
 export function replicationLagMs(nodes: readonly NodeStatus[], node: number): number | undefined {
-  const lags = nodes.flatMap(({ replicationLag = [] }) =>
+  const lags = nodes.flatMap(({ replicationLag }) =>
     replicationLag.flatMap(({ nodeId, ms }) => (nodeId === node ? ms : [])),
   );
   return lags.length === 0 ? undefined : Math.max(...lags);

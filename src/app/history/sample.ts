@@ -35,7 +35,7 @@ const GAUGES = {
   leaders: (status) => status.ranges.filter(({ isLeader }) => isLeader).length,
   short: (status) => status.counters.rangesShortNow,
   // A node that is starting has not reached its peers yet.
-  stuck: (status) => (status.hasStarted === false ? 0 : status.counters.rangesStuckNow),
+  stuck: (status) => (status.hasStarted ? status.counters.rangesStuckNow : 0),
 } satisfies Record<string, (status: NodeStatus) => number | undefined>;
 
 /**
@@ -78,18 +78,18 @@ export function measurementsBetween(before: NodeStatus, now: NodeStatus, ms: num
     if (value > 0) values[key] = value;
   };
   const growthOf = (name: 'responses' | 'syncs'): number[] =>
-    now.histograms?.[name].map((count, i) => count - (before.histograms?.[name][i] ?? 0)) ?? [];
+    now.histograms[name].map((count, i) => count - (before.histograms[name][i] ?? 0));
   for (const name of SUMMED) {
     put(sums, name, (now.counters[name] ?? 0) - (before.counters[name] ?? 0));
   }
   for (const name of ERROR_CLASS_NAMES) {
-    put(sums, `e${name}`, (now.errors?.[name] ?? 0) - (before.errors?.[name] ?? 0));
+    put(sums, `e${name}`, (now.errors[name] ?? 0) - (before.errors[name] ?? 0));
   }
   for (const [bucket, count] of growthOf('responses').entries()) put(sums, `r${bucket}`, count);
   const syncMs = quantileMs(growthOf('syncs'), 0.5);
   if (syncMs !== undefined) Object.assign(sums, { syncMedians: syncMs, syncSamples: 1 });
   for (const [name, read] of Object.entries(GAUGES)) put(peaks, name as PeakKey, read(now));
-  const lags = (now.replicationLag ?? []).toSorted((a, b) => b.ms - a.ms).slice(0, LAGS_MAX);
+  const lags = now.replicationLag.toSorted((a, b) => b.ms - a.ms).slice(0, LAGS_MAX);
   for (const lag of lags) put(peaks, `lag${lag.nodeId}`, lag.ms);
   return { ms, sums, peaks };
 }

@@ -26,6 +26,7 @@ function node(nodeId: number, changes: Partial<NodeStatus> = {}): NodeStatus {
     isReady: true,
     warnings: [],
     ranges: [],
+    replicationLag: [],
     counters: {},
     ...recently({ syncMs: 0.5 }),
     disk: { freeBytes: 2 ** 39, sizeBytes: 2 ** 40 },

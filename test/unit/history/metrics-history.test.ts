@@ -47,6 +47,8 @@ class Machine {
         histograms: { syncs: syncs.counts, responses: [] },
         disk: { freeBytes: this.freeBytes },
         ranges: [],
+        replicationLag: [],
+        hasStarted: true,
       }) as unknown as NodeStatus;
     this.recorder = new MetricsRecorder({ env, status, measurePeers: () => undefined });
     this.recorder.start(() => this.disk);

@@ -159,7 +159,7 @@ function canStop(id: number, views: ReadonlyMap<number, NodeView | undefined>): 
     .filter(({ nodeId, isUp }) => isUp && (!views.has(nodeId) || views.get(nodeId)?.isReady))
     .map(({ nodeId }) => nodeId);
   return own.ranges
-    .flatMap(({ rangeId, voters = [] }) =>
+    .flatMap(({ rangeId, voters }) =>
       rangeId === FIRST_RANGE ? [voters, acceptorsOf(voters)] : [voters],
     )
     .filter((voters) => voters.includes(id))
