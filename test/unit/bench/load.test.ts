@@ -1,6 +1,7 @@
 /** Tests the closed and open load loops with a virtual clock. */
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../bench/driver/database.ts';
+import { LatencyHistogram } from '../../../bench/driver/histogram.ts';
 import type { LoadOptions, Worker } from '../../../bench/driver/load.ts';
 import { Load } from '../../../bench/driver/load.ts';
 import { Recorder } from '../../../bench/driver/recorder.ts';
@@ -68,6 +69,13 @@ function timed(clock: TestClock, durationOf: (index: number) => number): Worker 
   });
 }
 
+/** Returns the value that a histogram reports for a latency: the upper end of its bucket. */
+function recordedAs(microseconds: number): number {
+  const histogram = new LatencyHistogram();
+  histogram.record(microseconds);
+  return histogram.toDistribution().max;
+}
+
 describe('the closed loop', () => {
   it('begins an operation when the last one has ended, and counts those that end in the window', async () => {
     const clock = new TestClock();
@@ -81,7 +89,7 @@ describe('the closed loop', () => {
     expect(load.endWindow()).toBe(0);
     await clock.runUntil(300 * MS);
     expect(recorder.operations).toBe(50 + 25);
-    expect(recorder.latency['op']?.max).toBe(4 * MS);
+    expect(recorder.latency['op']?.max).toBe(recordedAs(4 * MS));
     const ended = load.stop();
     await clock.runUntil(400 * MS);
     await ended;
@@ -125,7 +133,7 @@ describe('the closed loop', () => {
     expect(worker.rewinds).toBe(20);
     expect(recorder.operations).toBe(10);
     // Latency runs from the start of the first try to the end of the last.
-    expect(recorder.latency['op']?.p50).toBe(3 * MS);
+    expect(recorder.latency['op']?.p50).toBe(recordedAs(3 * MS));
   });
 
   it('gives up when there are no tries left', async () => {
