@@ -21,3 +21,6 @@ export const PREVIOUS_VERSION = RELEASE_VERSION - 1;
  * a lower cluster version connects only to nodes of its own release.
  */
 export const OLDEST_PEER_VERSION = 8;
+
+/** The cluster version from which nodes send and store what release 8 would misread. */
+export const SAFE_DEFAULTS_VERSION = 9;
