@@ -10,7 +10,7 @@ export const SHORTCUTS = [
   'early-reply',
   /** A timestamp is published while its entry is replicated (CLOCK-6). */
   'early-publish',
-  /** A clock round need not wait for the previous one (CLOCK-6). */
+  /** A clock round, or a request for sequence numbers, need not wait for the previous one (CLOCK-6). */
   'overlapping-rounds',
   /** The acceptors send their clocks straight to the leader of a commit without a snapshot (CLOCK-7). */
   'relayed-gather',

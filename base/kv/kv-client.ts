@@ -30,6 +30,7 @@ import type {
   SessionTxn,
   TableFence,
 } from './kv-txn.ts';
+import type { NonTransactionalRead, PendingConfirmation, VoterTerm } from './confirmation.ts';
 import type { KeyLease } from './key-lease.ts';
 import type { FilterDecoder } from './read-filter.ts';
 import type { ScannedRows } from './scan-programs.ts';
@@ -112,22 +113,20 @@ export interface KvClient {
 
   /** Opens a change feed. It makes no progress in ranges whose leader runs a release without feeds. */
   feed(options: FeedOptions): KvFeed;
-  /**
-   * Reads the newest committed value from the key's leader, under its lease (TXN-3). Only for statements in autocommit
-   * mode.
-   */
+  /** True if the operator has chosen `--reads lease`. Only then may an answer depend on the rate of a clock. */
+  readonly usesLeases: boolean;
+  /** Returns this node's term in the key's range, for a read that the leader will make on its behalf (READ-2). */
+  voterTerm(key: Key): VoterTerm | undefined;
+  /** Reads the newest committed value from the key's leader (TXN-3). Only for statements in autocommit mode. */
   latestGet(k: Key, table: TableFence, signal: AbortSignal): MaybePromise<Uint8Array | undefined>;
   /**
    * Performs several latest reads atomically, in one request. Returns undefined if that is not possible, and the caller
    * must then read the keys one by one.
-   *
-   * With `isNonTransactional` the values are still the newest, but the read has no place in the serial order of
-   * transactions. It then does not make the range's next write wait for the quorum clock.
    */
   latestGets(
     gets: readonly LatestGet[],
     signal: AbortSignal,
-    isNonTransactional?: boolean,
+    nonTransactional?: NonTransactionalRead,
   ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
   /**
    * Performs a latest read of a span (TXN-3). If one request to one leader is not enough, the result's `isComplete` is
@@ -149,12 +148,13 @@ export interface KvClient {
   /**
    * Runs the program and commits it, in one request to one leader. Returns undefined if it had no effect, and the
    * caller must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`, and
-   * `deadlock` if its `group` has advisory locks.
+   * `deadlock` if its `group` has advisory locks. It commits only if the `pending` read was not stale (READ-3).
    */
   runAtLeader(
     program: BoundProgram,
     signal: AbortSignal,
     group?: LockGroup,
+    pending?: PendingConfirmation,
   ): MaybePromise<ProgramCommit | undefined>;
   /**
    * Returns true if `shareParents` would neither wait nor send a request now. Only then may a program that writes

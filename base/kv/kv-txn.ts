@@ -8,6 +8,7 @@
  *
  * No member is optional, so that the compiler checks that a wrapper forwards them all.
  */
+import type { PendingConfirmation } from './confirmation.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
 import type { DecodedColumns, PackedPart } from '../packed-rows.ts';
 import type { Key, Span } from '../span.ts';
@@ -684,6 +685,8 @@ export interface SessionTxn extends KvTxn {
    * failing, and tries again.
    */
   assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean>;
+  /** Call this just before `commit`, which then succeeds only if the pending read was not stale (READ-3). */
+  assumeConfirmed(pending: PendingConfirmation): void;
   /** Adds a span to the read set without reading it. The transaction must have its snapshot. */
   dependOn(span: Span): void;
   readonly sources: KvSources;

@@ -47,14 +47,15 @@ export interface Trial {
   readonly workload: Workload;
   readonly layout: TrialLayout;
   readonly seed: number;
+  readonly usesLeases?: boolean;
   readonly calls: Pick<CallCounter, 'take'>;
 }
 
 export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Promise<Measurement> {
-  const { workload, layout, seed, calls } = trial;
+  const { workload, layout, seed, calls, usesLeases = false } = trial;
   const { nodes, isSplit, rttMs = RTT_MS } = layout;
   const { busyRequests } = PLACEMENT;
-  const settings = { autovacuum: false, autoSplit: false, busyRequests, shortcutsOff };
+  const settings = { autovacuum: false, autoSplit: false, busyRequests, shortcutsOff, usesLeases };
   const simulated = await SimulatedCluster.start(seed, nodes, settings);
   if (workload.usesPlacement !== true) simulated.stopPlacement();
   const measure = async (): Promise<Measurement> => {
@@ -86,7 +87,10 @@ async function runConcurrently(simulated: SimulatedCluster, trial: Trial): Promi
   const { workload, layout, seed, calls } = trial;
   const { rttMs = RTT_MS } = layout;
   const runs = workload.runs ?? RUNS;
-  const warmUpRuns = workload.runs ?? WARM_UP_RUNS_PER_NODE * Math.min(layout.nodes, CLIENTS);
+  const gateways = Math.min(layout.nodes, CLIENTS);
+  // Clients at a leader are faster, so each node counts its own warm-up.
+  const warmUpRuns = workload.runs === undefined ? WARM_UP_RUNS_PER_NODE : workload.runs / gateways;
+  const warmUpsLeft = Array.from({ length: gateways }, () => warmUpRuns);
   let [committed, totalMs, lastUnique] = [0, 0, 10_000];
   const window: { stop?: StopCounting; cost?: Cost } = {};
   const runClient = async (client: number): Promise<void> => {
@@ -99,10 +103,13 @@ async function runConcurrently(simulated: SimulatedCluster, trial: Trial): Promi
       await simulated.sleep(random.next() * rttMs);
       const startMs = simulated.nowMs();
       await runUntilCommitted(workload, connection.sql, { row, unique: () => ++lastUnique });
-      if (++committed > warmUpRuns) totalMs += simulated.nowMs() - startMs;
-      if (committed === warmUpRuns) window.stop = startCounting(simulated, calls);
-      if (committed === warmUpRuns + runs)
-        window.cost = must(window.stop)(runs, totalMs / runs / rttMs);
+      if (window.stop === undefined) {
+        warmUpsLeft[client % gateways] = must(warmUpsLeft[client % gateways]) - 1;
+        if (warmUpsLeft.every((left) => left <= 0)) window.stop = startCounting(simulated, calls);
+      } else {
+        totalMs += simulated.nowMs() - startMs;
+        if (++committed === runs) window.cost = window.stop(runs, totalMs / runs / rttMs);
+      }
     }
     connection.close();
   };

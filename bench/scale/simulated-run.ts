@@ -32,6 +32,7 @@ export interface RunOptions {
   readonly warmUpSeconds: number;
   readonly latency: Latency | undefined;
   readonly shortcutsOff?: readonly Shortcut[];
+  readonly usesLeases?: boolean;
   /** By default, a task takes its real time. */
   readonly timerOf?: (machines: Machines) => Parameters<Machines['startCpus']>[0];
 }
@@ -61,6 +62,7 @@ export async function simulateCluster(
     autoSplit: false,
     autovacuum: false,
     shortcutsOff: options.shortcutsOff ?? [],
+    usesLeases: options.usesLeases ?? false,
   });
   simulated.stopPlacement();
   const machines = new Machines(simulated);
@@ -94,6 +96,7 @@ export async function simulateJoins(
     autovacuum: false,
     busyRequests,
     shortcutsOff: options.shortcutsOff ?? [],
+    usesLeases: options.usesLeases ?? false,
   });
   const machines = new Machines(simulated);
   const [parts, clients] = [partsOf(nodes), PLACEMENT.clientsPerNode * nodes];

@@ -19,7 +19,7 @@
  *   restarts its round.
  * - CLOCK-4: messages also carry wall clock readings. The median of the acceptors' readings plus `maxClockAheadMs`
  *   limits how far the local wall clock can raise the HLC (clock-guard.ts).
- * - CLOCK-5: a node that holds the lease of every range can gather without a round. The leader of a range has assigned
+ * - CLOCK-5: a node that is known to lead every range can gather without a round. The leader of a range has assigned
  *   or been forwarded to every timestamp committed in that range, and this node leads them all.
  * - CLOCK-6: a timestamp may be published before its commit is known (`publishAhead`). It counts as published only
  *   when a round with at least that timestamp has finished (`whenPublished`).
@@ -29,7 +29,7 @@
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise } from '../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
@@ -49,8 +49,10 @@ export interface ClockPeers {
   sendAnswer(to: NodeId, answer: RoundAnswer): void;
   /** Returns whether this node has been unable to reach a majority of the cluster for a while. */
   isPartitioned(): boolean;
-  /** Returns whether this node holds a valid lease on every range at this instant (CLOCK-5). */
+  /** Returns whether this node is certain to lead every range at this instant (CLOCK-5). */
   leadsEverything(): boolean;
+  /** If this node leads the only range, asks a majority to confirm that (READ-1). */
+  confirmOnlyRange(): MaybePromise<boolean>;
   /**
    * Returns false while this node may have lost data, including timestamps that it acknowledged (ADR 0018). Its clock
    * must not count toward a majority then.
@@ -255,8 +257,8 @@ export class QuorumClock {
   }
 
   /**
-   * Gathers without a round, which is possible while this node holds the lease of every range (CLOCK-5). Returns
-   * undefined if a round is needed.
+   * Gathers without a round, which is possible while this node is certain to lead every range (CLOCK-5). Returns
+   * undefined if messages are needed.
    */
   gatherLocally(): Timestamp | undefined {
     if (!this.#peers.leadsEverything()) return undefined;
@@ -266,12 +268,15 @@ export class QuorumClock {
 
   /**
    * Returns a timestamp at or above that of every commit that was revealed before this call. That is sufficient for a
-   * snapshot, and for a write that follows a latest read of its keys. Skips the round if this node holds every lease
+   * snapshot, and for a write that follows a latest read of its keys. Skips the round if this node leads every range
    * (CLOCK-5). Throws `unavailable` if no majority replies in time.
    */
   tryGather(): MaybePromise<Timestamp> {
-    return this.gatherLocally() ?? this.#join(TS_ZERO, true);
+    return this.gatherLocally() ?? thenMaybe(this.#peers.confirmOnlyRange(), this.#gatherAfter);
   }
+
+  readonly #gatherAfter = (isSoleLeader: boolean): MaybePromise<Timestamp> =>
+    (isSoleLeader ? this.reading() : undefined) ?? this.#join(TS_ZERO, true);
 
   /**
    * Publishes `ts`, or throws `unavailable` if no majority replies in time. After that error, `ts` may or may not be

@@ -63,6 +63,11 @@ import type {
   ProgramRunner,
   RowTxn,
 } from '../../base/kv/row-programs.ts';
+import type {
+  NonTransactionalRead,
+  PendingConfirmation,
+  VoterTerm,
+} from '../../base/kv/confirmation.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { ClockHistory } from '../../base/kv/clock-history.ts';
@@ -105,6 +110,7 @@ export class ClusterKvClient implements KvClient {
   readonly contention: TxnServices['contention'];
   readonly readEvidence: TxnServices['readEvidence'];
   readonly shortcuts: TxnServices['shortcuts'];
+  readonly usesLeases: boolean;
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
   readonly #records = new AdvisoryLockRecords(this);
@@ -124,6 +130,7 @@ export class ClusterKvClient implements KvClient {
     this.contention = services.contention;
     this.readEvidence = services.readEvidence;
     this.shortcuts = services.shortcuts;
+    this.usesLeases = services.usesLeases;
     this.peers = services.questions;
     this.#services = services;
     this.#announcer = new AdvisoryLockAnnouncer(services, this.#records);
@@ -211,8 +218,9 @@ export class ClusterKvClient implements KvClient {
     program: BoundProgram,
     signal: AbortSignal,
     group?: LockGroup,
+    pending?: PendingConfirmation,
   ): MaybePromise<ProgramCommit | undefined> {
-    return runAtLeader(this.#services, program, signal, group);
+    return runAtLeader(this.#services, program, signal, group, pending);
   }
 
   admitsWriters(parents: readonly number[]): MaybePromise<boolean> {
@@ -254,8 +262,14 @@ export class ClusterKvClient implements KvClient {
 
   /* ---------- latest reads ---------- */
 
+  voterTerm(key: Key): VoterTerm | undefined {
+    const { replicas, router } = this.#services;
+    return replicas.voterTerm(router.find(key).rangeId);
+  }
+
   latestGet(k: Key, table: TableFence, signal: AbortSignal): MaybePromise<Uint8Array | undefined> {
-    const request = { kind: 'get', keys: [k], ts: TS_ZERO, fences: [table] } as const;
+    const voter = this.voterTerm(k);
+    const request = { kind: 'get', keys: [k], ts: TS_ZERO, fences: [table], voter } as const;
     return thenMaybe(this.#latest(k, request, signal), (reply) => {
       if (reply?.kind !== 'values') return this.#snapshotGet(k, table, signal);
       const [value] = reply.values;
@@ -287,14 +301,16 @@ export class ClusterKvClient implements KvClient {
   latestGets(
     gets: readonly LatestGet[],
     signal: AbortSignal,
-    isNonTransactional?: boolean,
+    nonTransactional?: NonTransactionalRead,
   ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined> {
     const keys = gets.map(({ key }) => key);
     const at = keys[0] ?? KEY_MIN;
     const descriptor = this.#services.router.find(at);
     if (!keys.every((key) => spanContains(descriptor, key))) return undefined;
     const fences = distinctFences(gets);
-    const request = { kind: 'get', keys, ts: TS_ZERO, fences, isNonTransactional } as const;
+    const isLed = this.#services.replicas.leads(descriptor.rangeId);
+    const voter = isLed ? nonTransactional?.voter : this.voterTerm(at);
+    const request = { kind: 'get', keys, ts: TS_ZERO, fences, voter, nonTransactional } as const;
     return thenMaybe(this.#latest(at, request, signal), (reply) => {
       if (reply?.kind !== 'values') return undefined;
       // Large values could fill the memory, so their rows are read one by one.
@@ -324,6 +340,7 @@ export class ClusterKvClient implements KvClient {
       limitBytes: LATEST_BYTES.value,
       fences: table === undefined ? [] : [table],
       isPacked: options.isPacked,
+      voter: this.voterTerm(span.start),
     };
     return thenMaybe(
       this.#latest(span.start, request, signal),

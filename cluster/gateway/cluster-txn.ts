@@ -38,6 +38,8 @@ import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { EmptySpan } from './commit/empty-span.ts';
+import { UnconfirmedRead } from './commit/unconfirmed-read.ts';
+import type { PendingConfirmation } from '../../base/kv/confirmation.ts';
 import { FinalStep } from './commit/final-step.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { SourceReads } from './commit/source-reads.ts';
@@ -505,6 +507,12 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (!isEmpty || isBroken('NOTIFY-1 commit')) footprint.reads.dropSince(readCount, span);
     else this.#ensureFinalStep().runUnlessEmpty(span, readCount, otherwise);
     return isEmpty;
+  }
+
+  assumeConfirmed(pending: PendingConfirmation): void {
+    const { footprint } = this;
+    if (footprint.unconfirmed === undefined)
+      footprint.addAssumptions((footprint.unconfirmed = new UnconfirmedRead(pending)));
   }
 
   runFinalStep(step: () => MaybePromise<void>): Promise<void> {

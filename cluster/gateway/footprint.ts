@@ -17,6 +17,7 @@ import type { Key, Span } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
+import type { UnconfirmedRead } from './commit/unconfirmed-read.ts';
 import type { Assumptions } from './commit/assumptions.ts';
 import { Grants } from './locks/grants.ts';
 import type { TxnParentLocks } from './locks/parent-locks.ts';
@@ -71,6 +72,7 @@ export class Footprint {
   readonly presumed: PresumedChecks | undefined;
   /** The deferred programs come first. Locks add no participant, so they must follow all that add one. */
   assumptions: Assumptions[];
+  unconfirmed: UnconfirmedRead | undefined;
   /** Created by the first write or lock in a table. */
   parents: TxnParentLocks | undefined;
   /** The first row that was put. Its range's free disk space is checked at commit. */

@@ -38,6 +38,7 @@ export interface TxnServices {
   readonly self: NodeId;
   readonly env: Env;
   readonly shortcuts: Shortcuts;
+  readonly usesLeases: boolean;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
   readonly router: RangeRouter;
@@ -62,8 +63,8 @@ export interface TxnServices {
   readonly advisoryLocks: AdvisoryLockMonitor;
   readonly ids: IdSource;
   readonly schemaInvalidations: SchemaInvalidations;
-  /** The cluster version. */
   readonly witnessStorage: WitnessStorage;
+  /** The cluster version. */
   readonly version: { readonly current: number };
   readonly questions: PeerQuestions;
   readonly leaderScans: LeaderScans;

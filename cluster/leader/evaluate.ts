@@ -11,7 +11,7 @@ import { unreachable } from '../../base/assert.ts';
 import type { Cancellation } from '../../base/cancellation.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
-import type { RangeRequest } from '../protocol/requests.ts';
+import type { PrepareRequest, RangeRequest, RunRequest } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
 import { recordReads } from './commit/backdated-commit.ts';
@@ -29,7 +29,7 @@ import { revalidate, readRows } from './reads/eval-read.ts';
 import { runAndCommit } from './commit/eval-run.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
-import { WAIT_MAX_MS, moved, notLeader } from './replies.ts';
+import { WAIT_MAX_MS, moved, notLeader, refused } from './replies.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import { readFirst } from './reads/first-read.ts';
 import { reserveRows } from './reservations/eval-reserve.ts';
@@ -58,9 +58,19 @@ export function evaluate(
   return dispatch(replica, leader, request, cancellation);
 }
 
-/** Returns whether the request is a latest read, the kind of read that depends on the lease (LEASE-2). */
+/** Returns whether the request is a latest read, the kind of read that may depend on a lease (LEASE-2). */
 function isLatestRead(request: RangeRequest): boolean {
   return (request.kind === 'get' || request.kind === 'scan') && request.ts === 0;
+}
+
+/** READ-3: this node may have lost the leadership and regained it. */
+function refuseOtherTerm(
+  { rangeId }: Replica,
+  { term }: LeaderState,
+  { ledIn }: PrepareRequest | RunRequest,
+): RangeReply | undefined {
+  const isMet = ledIn === undefined || (ledIn.rangeId === rangeId && ledIn.term === term);
+  return isMet ? undefined : refused('lockLost');
 }
 
 function dispatch(
@@ -86,9 +96,12 @@ function dispatch(
     case 'tryLock':
       return tryLock(replica, leader, request);
     case 'prepare':
-      return prepareTxn(replica, leader, request);
+      return refuseOtherTerm(replica, leader, request) ?? prepareTxn(replica, leader, request);
     case 'run':
-      return runAndCommit(replica, leader, request, cancellation);
+      return (
+        refuseOtherTerm(replica, leader, request) ??
+        runAndCommit(replica, leader, request, cancellation)
+      );
     case 'stage':
       return stagePart(replica, leader, request);
     case 'resolve':

@@ -290,9 +290,9 @@ export class LedRangeTracker {
     }
     const cuts = splits.cutsBySize();
     if (cuts.length === 0) return;
-    // A node that leads every range can take snapshots without a clock round (CLOCK-5). A split by size preserves that
-    // advantage by keeping the new ranges here. Only a split by load, or spare nodes, give it up.
-    const isSole = store.leadsEverything() && !this.#ports.hasSpareNodes(group);
+    // A node that leads every range needs the fewest messages. A split by size preserves that advantage by keeping the new
+    // ranges here. Only a split by load, or spare nodes, give it up.
+    const isSole = store.leadsEverything(false) && !this.#ports.hasSpareNodes(group);
     const parts = await this.#split(led, cuts, 'size');
     if (isSole) for (const part of parts) await kv.transferLeader(rangeId(part), self, signal);
   }

@@ -65,6 +65,7 @@ import type {
 import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
 import { CLAIM_RANK, ROW_CLAIM, SCAN_REACH } from './reservations.ts';
+import type { VoterTerm } from '../../base/kv/confirmation.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
 import type { BodyCodec } from '../transport/body-codec.ts';
 
@@ -110,6 +111,9 @@ const READS: Field<readonly FilteredRead[]> = {
 
 const LARGE_VALUE: Field<LargeValue> = { write: writeLargeValue, read: readLargeValue };
 
+/** A release 8 node cannot read it (`SAFE_DEFAULTS_VERSION`). */
+const VOTER = record<VoterTerm>({ node: NODE, term: UINT });
+
 const ROUTE = { rangeId: UINT, generation: UINT };
 const OF_TXN = { ...ROUTE, txnId: TXN_ID };
 const OF_ATTEMPT = { ...ROUTE, attemptId: ATTEMPT_ID };
@@ -119,12 +123,20 @@ const READ = {
   fences: FENCES,
   openedBy: optional(NODE),
   isEarly: BOOL,
-  reservation: retired(BOOL, false),
+  voter: optional(VOTER),
+  isConfirmed: LOCAL,
 };
-const COMMIT = { ...OF_ATTEMPT, txnId: TXN_ID, anchor: KEY, readTs: TS, acceptsEarlyReply: BOOL };
+const COMMIT = {
+  ...OF_ATTEMPT,
+  txnId: TXN_ID,
+  anchor: KEY,
+  readTs: TS,
+  acceptsEarlyReply: BOOL,
+  ledIn: LOCAL,
+};
 
 export const REQUEST = union<RangeRequest>(FIRST_TAG, {
-  get: { ...READ, keys: KEYS, isVersioned: BOOL, isNonTransactional: LOCAL },
+  get: { ...READ, keys: KEYS, isVersioned: BOOL, nonTransactional: LOCAL },
   scan: {
     ...READ,
     span: SPAN,
@@ -194,7 +206,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   progress: OF_TXN,
   recordReads: { ...OF_TXN, spans: SPANS, readTs: TS },
   unlock: { ...OF_TXN, keys: KEYS, weakened: ROW_LOCKS, fences: TABLE_IDS, endsSpans: BOOL },
-  checkGrant: { ...OF_TXN, grant: GRANT },
+  checkGrant: { ...OF_TXN, grant: GRANT, voter: trailing(VOTER) },
   blockers: {
     ...OF_TXN,
     all: optional(list(TXN_ID)),

@@ -11,6 +11,7 @@ import type { DecodedColumns } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { LockWait, NewFence, TableFence } from '../../base/kv/kv-txn.ts';
+import type { LeaderTerm, NonTransactionalRead, VoterTerm } from '../../base/kv/confirmation.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
@@ -26,8 +27,8 @@ export interface Routed {
 }
 
 /**
- * Point reads. If `ts` is 0, this is a latest read, which returns the newest state under the lease (TXN-3). Otherwise
- * it is a snapshot read at `ts` (TXN-2, TXN-4).
+ * Point reads. If `ts` is 0, this is a latest read, which returns the newest state (TXN-3). Otherwise it is
+ * a snapshot read at `ts` (TXN-2, TXN-4).
  */
 export interface GetRequest extends Routed {
   readonly kind: 'get';
@@ -44,9 +45,12 @@ export interface GetRequest extends Routed {
    * The reply is valid for every snapshot from `ts` to its `openedAt`, and useless without that field.
    */
   readonly isEarly?: boolean | undefined;
-  readonly reservation?: undefined;
-  /** See `KvClient.latestGets`. It is not encoded, so a leader on another node serves an ordinary latest read. */
-  readonly isNonTransactional?: boolean | undefined;
+  /** For a latest read, the gateway's term in this range (READ-2). */
+  readonly voter?: VoterTerm | undefined;
+  /** The leader sets this in its copy of a latest read that has waited for its confirmation. It is never encoded. */
+  readonly isConfirmed?: boolean | undefined;
+  /** It is not encoded, so a leader on another node serves an ordinary latest read. */
+  readonly nonTransactional?: NonTransactionalRead | undefined;
   /**
    * Asks for values that include their commit timestamps (versioned-values.ts).
    */
@@ -54,7 +58,7 @@ export interface GetRequest extends Routed {
 }
 
 /**
- * Requests one batch of a scan. `ts`, `openedBy` and `isEarly` have the same meaning as in `GetRequest`. If a latest
+ * Requests one batch of a scan. The fields up to `isConfirmed` have the same meaning in `GetRequest`. If a latest
  * scan does not fit in one batch, the gateway reports it as incomplete.
  */
 export interface ScanRequest extends Routed {
@@ -67,7 +71,8 @@ export interface ScanRequest extends Routed {
   readonly fences: readonly TableFence[];
   readonly openedBy?: NodeId | undefined;
   readonly isEarly?: boolean | undefined;
-  readonly reservation?: undefined;
+  readonly voter?: VoterTerm | undefined;
+  readonly isConfirmed?: boolean | undefined;
   /**
    * Allows a forward scan to return packed rows, in which case `limitRows` is ignored.
    */
@@ -195,6 +200,8 @@ export interface DeferredProgram {
  */
 export interface PrepareRequest extends Routed {
   readonly kind: 'prepare';
+  /** If set, only the gateway's own leader may accept the request, and only in this term (READ-3). It is never encoded. */
+  readonly ledIn?: LeaderTerm | undefined;
   /** The end of the read leases on which the commit relies (TXN-38). A higher timestamp is refused as `late`. */
   readonly notAfter?: Timestamp | undefined;
   readonly attemptId: AttemptId;
@@ -267,6 +274,8 @@ export interface PresumedPart {
  */
 export interface RunRequest extends Routed {
   readonly kind: 'run';
+  /** See `PrepareRequest`. */
+  readonly ledIn?: LeaderTerm | undefined;
   readonly attemptId: AttemptId;
   /**
    * TXN-15: the previous attempt in a pipeline. The request is refused unless that attempt is proposed or committed in
@@ -418,6 +427,7 @@ export interface UnlockRequest extends Routed {
  */
 export interface CheckGrantRequest extends Routed {
   readonly kind: 'checkGrant';
+  readonly voter?: VoterTerm | undefined;
   readonly txnId: TxnId;
   readonly grant: LockGrant;
 }

@@ -53,6 +53,9 @@ const PROMPT_DELAYS = 5;
 /** A peer is stuck if it replies, but acknowledges no new entry for this many election timeouts. */
 const STUCK_TIMEOUTS = 3;
 
+/** The peers that get a heartbeat. `majority` is just enough voters, preferring those that have replied last. */
+export type Recipients = 'all' | 'majority';
+
 /** The current monotonic time, and the list that collects outgoing messages. */
 export interface Outbox {
   readonly now: number;
@@ -208,6 +211,20 @@ export class Leadership {
     });
   }
 
+  /** READ-2: returns whether this node and `peer`, or this node alone, are a quorum. */
+  isMajorityWith(peer: NodeId | undefined): boolean {
+    const counts = peer !== undefined && this.progressOf(peer)?.abstains === false;
+    const isIn = (node: NodeId): number => Number(node === this.#self || (counts && node === peer));
+    return quorumValue(this.#configuration, isIn) > 0;
+  }
+
+  recipients(to: Recipients): readonly Progress[] {
+    const { voters, outgoing } = this.#configuration;
+    if (to === 'all' || outgoing.length > 0) return this.#peers;
+    const able = filtered(this.#sendOrder, (each) => !each.abstains && voters.includes(each.peer));
+    return able.toSorted(byLastReply).slice(0, Math.floor(voters.length / 2));
+  }
+
   /** Returns the highest index that can be committed now. It advances only to an entry of the current term (RAFT-4). */
   decidedIndex(): number {
     const index = quorumValue(this.#configuration, this.#matchOf);
@@ -280,15 +297,16 @@ export class Leadership {
     return true;
   }
 
-  heartbeat({ now, messages }: Outbox): void {
-    this.#heartbeatTicks = 0;
+  heartbeat({ now, messages }: Outbox, recipients: Recipients = 'all'): void {
+    if (recipients === 'all') this.#heartbeatTicks = 0;
     const { commitIndex } = this.#log;
-    for (const { peer: to, match } of this.#peers) {
+    const peers = this.recipients(recipients);
+    for (const { peer: to, match } of peers) {
       const commit = Math.min(match, commitIndex);
       const { term } = this;
       messages.push({ kind: 'heartbeat', from: this.#self, to, term, commit, sentAt: now });
     }
-    this.#counters.raftHeartbeats += this.#peers.length;
+    this.#counters.raftHeartbeats += peers.length;
   }
 
   /** Returns true if a quorum has replied since the last check, and resets the activity flags (Raft's CheckQuorum). */
@@ -516,6 +534,8 @@ export class Leadership {
     }
     this.wantsAppends = true;
     if (progress.state !== 'replicate' || progress.isFull) return;
+    // The reply to a heartbeat between two ticks usually overtakes those to the appends, which wait for a sync.
+    if (progress.stalledTicks === 0) return;
     // Detect lost appends by sending another one, which the peer rejects if it has a gap. An empty append is enough.
     if (progress.isWindowFull(this.#options.inflightMax)) progress.freeOldest();
     if (progress.next > this.#log.lastIndex) {
@@ -571,6 +591,10 @@ export class Leadership {
     this.#hasSentTimeoutNow = true;
     messages.push({ kind: 'timeoutNow', from: this.#self, to, term: this.term });
   }
+}
+
+function byLastReply(a: Progress, b: Progress): number {
+  return a.ackedSentAt === b.ackedSentAt ? 0 : b.ackedSentAt - a.ackedSentAt;
 }
 
 /** Returns the term of the entry before the peer's next index, if it is known without reading the log. */

@@ -32,7 +32,7 @@ import { appended } from '../../base/short-list.ts';
 import { Ballot } from './ballot.ts';
 import { Configurations, mayFollow } from './configurations.ts';
 import { ElectionClock } from './election-clock.ts';
-import type { Outbox } from './leadership.ts';
+import type { Outbox, Recipients } from './leadership.ts';
 import { Leadership } from './leadership.ts';
 import type { Append, Heartbeat, Entry, Message, VoteReply, VoteRequest } from './messages.ts';
 import type { Configuration } from './quorum.ts';
@@ -207,6 +207,15 @@ export class RaftNode {
     return this.#leadership?.quorumSentAt(this.#now) ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** On the leader, returns whether it and `peer`, or it alone, are a quorum. */
+  isMajorityWith(peer: NodeId | undefined): boolean {
+    return this.#leadership?.isMajorityWith(peer) ?? false;
+  }
+
+  recipients(to: Recipients): readonly { readonly peer: NodeId }[] {
+    return this.#leadership?.recipients(to) ?? [];
+  }
+
   status(): RaftStatus {
     return {
       role: this.#role,
@@ -251,8 +260,8 @@ export class RaftNode {
   }
 
   /** Sends heartbeats now instead of at the next tick, if this node is the leader. */
-  heartbeat(): void {
-    this.#leadership?.heartbeat(this.#outbox());
+  heartbeat(to: Recipients = 'all'): void {
+    this.#leadership?.heartbeat(this.#outbox(), to);
   }
 
   /**

@@ -48,7 +48,8 @@ import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
 import type { FilterDecoder } from '../../base/kv/read-filter.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
-import { KEY_MIN } from '../../base/span.ts';
+import type { VoterTerm } from '../../base/kv/confirmation.ts';
+import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
 import { leaderWait } from '../leader/leader-waits.ts';
 import { dropLocksFrom } from '../leader/locks/lock-import.ts';
 import { hasPatches, withPatches, withoutPatches } from './row-patches.ts';
@@ -72,6 +73,8 @@ export interface RaftHandle {
   leaseQuorumSentAt(): number;
   /** Returns whether a whole window of writes is uncommitted, or a replica has asked for a pause of bulk writes. */
   isCongested(): boolean;
+  /** Returns whether this node leads the range, and no election can succeed without it. */
+  isOnlyVoter(): boolean;
   hasSentTimeoutNow(): boolean;
   isQuiescent(): boolean;
   transferLeader(to: NodeId): void;
@@ -103,6 +106,8 @@ export interface ReplicaHost {
   neighbours(of: RangeDescriptor): readonly RangeDescriptor[];
   /** Schedules the `Ready` loop for the range, for example after a proposal. */
   wake(rangeId: RangeId): void;
+  /** See `Confirmations.confirm`. */
+  confirm(rangeId: RangeId, leader: LeaderState, voter?: VoterTerm): MaybePromise<boolean>;
   /**
    * Returns a timestamp below which no open transaction in the cluster reads, or undefined if it is unknown (see
    * `snapshot-floor.ts`).
@@ -120,8 +125,8 @@ export interface ReplicaHost {
 
 export interface ReplicaSettings {
   /**
-   * Lease duration, counted from the sending of a message that a quorum acknowledged. 0 disables leases (`--reads
-   * quorum`).
+   * Lease duration, counted from the sending of a message that a quorum acknowledged. It is 0 unless the node
+   * runs with `--reads lease`.
    */
   readonly leaseMs: number;
   readonly shortcuts: Shortcuts;
@@ -205,6 +210,11 @@ export class Replica {
   /** Whether an entry that takes many event-loop iterations is being applied, or was a moment ago. */
   get isApplyingLarge(): boolean {
     return this.host.env.clock.monotonicMs() < this.#applyingUntilMs;
+  }
+
+  get isOnlyRange(): boolean {
+    const { start, end } = this.state.descriptor;
+    return start === KEY_MIN && end === KEY_MAX;
   }
 
   owns(key: Key): boolean {
@@ -505,7 +515,30 @@ export class Replica {
     };
   }
 
-  /* ---------- lease and read ceiling ---------- */
+  /* ---------- confirmation, lease and read ceiling ---------- */
+
+  /**
+   * READ-1: returns whether no later leader had been elected when the current request began. `voter` is the term that
+   * came with the request.
+   */
+  confirm(leader: LeaderState, voter: VoterTerm | undefined): MaybePromise<boolean> {
+    return this.hasLease(leader) || this.host.confirm(this.rangeId, leader, voter);
+  }
+
+  /** Returns whether a serving leader knows without a message that it has not been replaced. */
+  isCertain(leader: LeaderState): boolean {
+    return this.hasLease(leader) || (leader.isServing && this.raft.isOnlyVoter());
+  }
+
+  /**
+   * CLOCK-5: returns whether this leader's clock can replace a gather for an entry that it proposes in its term. If the
+   * range is the only one, the entry commits only if no other leader has assigned a timestamp that this one lacks.
+   */
+  canGatherAlone(): boolean {
+    const { clock } = this.host;
+    const isOnlyRange = this.isOnlyRange || isBroken('CLOCK-5 only range');
+    return (isOnlyRange ? clock.reading() : clock.gatherLocally()) !== undefined;
+  }
 
   /**
    * Returns true if the leader holds a valid lease (LEASE-1, LEASE-2, LEASE-4). The result is valid only within the

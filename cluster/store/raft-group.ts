@@ -22,6 +22,7 @@ import { replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { LogPosition, RangeReply } from '../protocol/replies.ts';
 import { decodeMessage, encodeMessage } from '../raft/codec.ts';
 import type { DiskMonitor } from '../space/disk-monitor.ts';
+import type { Recipients } from '../raft/leadership.ts';
 import type { Append, Message } from '../raft/messages.ts';
 import type { Configuration } from '../raft/quorum.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
@@ -276,9 +277,14 @@ export class RaftGroup {
     if (this.data.needsSnapshot) this.#requestSnapshot();
   }
 
-  heartbeat(): void {
+  heartbeat(to: Recipients): void {
     this.#setNow();
-    this.raft.heartbeat();
+    this.raft.heartbeat(to);
+  }
+
+  /** READ-2: returns undefined if this replica may have forgotten a vote. */
+  get votingTerm(): number | undefined {
+    return this.hasData && this.#ports.isVotingMember() ? this.raft.term : undefined;
   }
 
   /**
@@ -516,6 +522,7 @@ export class RaftGroup {
         this.quiet?.renew?.();
         return this.raft.leaseQuorumSentAt();
       },
+      isOnlyVoter: () => this.raft.isMajorityWith(undefined),
       hasSentTimeoutNow: () => this.raft.hasSentTimeoutNow,
       transferLeader: (to) => {
         // The target may no longer be a voter. A leader that has begun a transfer must not continue (RANGE-1), so step

@@ -5,7 +5,7 @@
  * Requests are evaluated in cluster/leader. Replicas are moved between nodes in cluster/membership.
  */
 import type { Cancellation } from '../../base/cancellation.ts';
-import { assert } from '../../base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -30,6 +30,7 @@ import { rowsAround } from '../replica/state-read.ts';
 import { RaftGroup } from './raft-group.ts';
 import type { GroupLog, GroupOptions, GroupPorts } from './raft-group.ts';
 import { Checkpoints } from './checkpoints.ts';
+import { Confirmations } from './confirmations.ts';
 import { DamagedReplicas, unavailableIfDamaged } from './damaged-replicas.ts';
 import { ReplicaRemover } from './replica-removal.ts';
 import { rangesIn, stateBlob } from './local-blobs.ts';
@@ -42,6 +43,8 @@ import type { Locate } from './unapplied-splits.ts';
 import { UnappliedSplits } from './unapplied-splits.ts';
 import type { FrameSender } from '../transport/frame-senders.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
+import type { VoterTerm } from '../../base/kv/confirmation.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { leaseKeys } from '../leader/reads/lease-keys.ts';
 import { FlowControl, bulkBytesOf } from './flow-control.ts';
@@ -117,6 +120,8 @@ export class Store {
   readonly #options: StoreOptions;
   readonly #flow: FlowControl;
   readonly #loop: ReadyLoop;
+  readonly #confirmations: Confirmations;
+  #onProgress: (() => void) | undefined;
   readonly #groups = new Map<RangeId, RaftGroup>();
   readonly #finder = new RangeFinder<RaftGroup>();
   /**
@@ -132,7 +137,7 @@ export class Store {
 
   constructor(
     ports: StorePorts,
-    host: Omit<ReplicaHost, 'neighbours' | 'wake'>,
+    host: Omit<ReplicaHost, 'neighbours' | 'wake' | 'confirm'>,
     options: StoreOptions,
   ) {
     this.#ports = ports;
@@ -168,6 +173,15 @@ export class Store {
       hasCheckpointBacklog: () => ports.mvcc.hasCheckpointBacklog(),
     });
     this.#loop = new ReadyLoop(ports, host.hlc, this.#flow);
+    this.#confirmations = new Confirmations({
+      env: ports.env,
+      accepts: ports.accepts,
+      sendHeartbeats: (groups, to) => this.quiet.sendHeartbeats(groups, to),
+    });
+    this.#loop.onProgress = () => {
+      this.#confirmations.settle();
+      this.#onProgress?.();
+    };
     this.unappliedSplits = new UnappliedSplits(ports.locate);
     ports.mvcc.setDamageHandler((span) => this.damaged.tryRepair(span));
     ports.mvcc.setPageBounds((key) => {
@@ -191,6 +205,8 @@ export class Store {
       ...host,
       neighbours: (of) => this.#finder.nextTo(of).map(({ state }) => state.descriptor),
       wake: (range) => this.#wake(range),
+      confirm: (range, leader, voter) =>
+        this.#confirmations.confirm(must(this.#groups.get(range)), leader, voter),
     };
   }
 
@@ -251,6 +267,7 @@ export class Store {
     this.#ports.env.responsive.stop();
     this.#ports.mvcc.disableCheckpointPacing();
     for (const group of this.#groups.values()) group.replica.onFollower();
+    this.#confirmations.settle();
     this.#flow.stop();
     await this.#ports.log.whenIdle();
     this.checkpoints.stopCollecting();
@@ -262,11 +279,28 @@ export class Store {
   /* ---------- requests and lookups ---------- */
 
   /**
-   * Returns whether this node leads every range under a valid lease, so that its own clock can replace a gather
-   * (CLOCK-5).
+   * Returns whether this node is certain to lead every range, so that its own clock can replace a gather (CLOCK-5).
+   * Without `isCertain`, the answer is only a hint.
    */
-  leadsEverything(): boolean {
-    return leadsEverything(this.#groups);
+  leadsEverything(isCertain = true): boolean {
+    return leadsEverything(this.#groups, isCertain);
+  }
+
+  /** CLOCK-5: returns whether this node leads the only range, and a majority confirms that after this call. */
+  confirmOnlyRange(): MaybePromise<boolean> {
+    const replica = this.#finder.at(KEY_MIN)?.replica;
+    const leader = replica?.leaderState;
+    if (leader?.isOpen !== true || replica?.isOnlyRange !== true) return false;
+    return replica.confirm(leader, undefined);
+  }
+
+  /** Returns this node's part of a confirmation by the range's leader (READ-2). */
+  voterTerm(range: RangeId): VoterTerm | undefined {
+    const term = this.#groups.get(range)?.votingTerm;
+    const { self, version } = this.#host;
+    return term === undefined || version.current < SAFE_DEFAULTS_VERSION
+      ? undefined
+      : { node: self, term };
   }
 
   /** Returns whether every local replica knows of a leader. */
@@ -457,7 +491,7 @@ export class Store {
 
   /** Sets the listener that is called after ranges may have applied entries, changed roles or heard from followers. */
   onProgress(listener: () => void): void {
-    this.#loop.onProgress = listener;
+    this.#onProgress = listener;
   }
 
   groupsIn(span: Span): readonly RaftGroup[] {
@@ -675,6 +709,7 @@ export class Store {
     this.#host.suspendWatch.sample();
     this.#host.ages.note(now, this.#host.hlc.read());
     this.quiet.tick(isCounted);
+    this.#confirmations.settle();
     this.#flow.update();
     const covered = this.#ports.ceiling.ensure(this.#host.hlc.read());
     if (isPromise(covered)) covered.catch((error: unknown) => this.#ports.onFatal(error));

@@ -1,6 +1,7 @@
 /**
- * Finds out whether any node reads the notification queue (NOTIFY-1). If none does, a notification is not stored. The
- * answer "none" stays valid for a short lease, and a node that begins to read outwaits that lease.
+ * Finds out whether any node reads the notification queue (NOTIFY-1). If none does, a notification is not stored. With
+ * `--reads lease`, the answer "none" stays valid for a short lease. A node that begins to read outwaits that lease, because
+ * other nodes may have that setting.
  */
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { SessionTxn } from '../../base/kv/kv-txn.ts';
@@ -40,7 +41,7 @@ export class ReaderCheck {
     const reading = this.#kv.latestScan(POSITIONS_SPAN, undefined, { limit: 1 }, signal);
     return thenMaybe(reading, ({ rows, isComplete }) => {
       const areNone = this.#note(isComplete && rows.length === 0);
-      if (areNone) this.#noneSince = now;
+      if (areNone && this.#kv.usesLeases) this.#noneSince = now;
       return areNone;
     });
   }

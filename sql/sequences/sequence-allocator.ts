@@ -12,6 +12,7 @@
 import { must } from '../../base/assert.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
+import type { NonTransactionalRead } from '../../base/kv/confirmation.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { LockOptions } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
@@ -62,6 +63,8 @@ interface Parts {
 
 const TXN_BYTES = 1 << 20;
 const TRIES_MAX = 50;
+/** On a fast network a node has one request for a sequence in flight. On a slow one, a call waits this long at most. */
+const OVERLAP_MS = 1;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10000 };
 
 export class SequenceAllocator {
@@ -92,15 +95,17 @@ export class SequenceAllocator {
         (taken) => taken ?? this.#take(sequence, count),
       ),
     );
-    this.#forwarded = new SequenceBatches(parts.env, (sequence, count) =>
-      this.#forward(sequence, count),
+    this.#forwarded = new SequenceBatches(
+      parts.env,
+      (sequence, count) => this.#forward(sequence, count),
+      parts.kv.shortcuts['overlapping-rounds'] ? OVERLAP_MS : Infinity,
     );
     this.#delegated = new SequenceBatches(parts.env, (sequence, count) =>
       this.#delegate(sequence, count),
     );
     this.answers = new SequenceAnswers(
       parts,
-      (sequence, count) => this.#allocateHere(sequence, count),
+      (sequence, count, read) => this.#allocateHere(sequence, count, read),
       (sequence, count) => this.#forwarded.add(sequence, count),
     );
   }
@@ -111,15 +116,19 @@ export class SequenceAllocator {
   }
 
   /** Allocates between 1 and `count` values. Rejects with 2200H if the sequence is exhausted. */
-  allocate(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
+  allocate(
+    sequence: KnownSequence,
+    count: number,
+    read?: NonTransactionalRead,
+  ): MaybePromise<TakenNumbers> {
     if (this.#states !== undefined) return this.#take(sequence, count);
-    if (this.#isStocked(sequence)) return this.#stocks.take(sequence, count);
+    if (this.#isStocked(sequence)) return this.#stocks.take(sequence, count, read);
     const { kv, borrower, keys, keepers, crowds } = this.#parts;
     const { descriptor } = sequence;
     const key = keys.sequence(descriptor.stateId);
     if (sequence.isOwn || !this.#isServedElsewhere(key)) {
       keepers.noteUse(key, kv.nodeId);
-      return this.#allocateHere(sequence, count);
+      return this.#allocateHere(sequence, count, read);
     }
     const borrowed = borrower.take(key, descriptor, count);
     const batches = crowds.delegateOf(key) === undefined ? this.#forwarded : this.#delegated;
@@ -215,19 +224,25 @@ export class SequenceAllocator {
     return taken ?? this.#forwarded.add(sequence, count);
   }
 
-  #allocateHere(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
-    const reserved = this.#local.isServing(sequence)
-      ? undefined
-      : this.#takeReserved(sequence, count);
+  /** A request passes the batches if it can. They wait for confirmations, so their queue would otherwise never empty. */
+  #allocateHere(
+    sequence: KnownSequence,
+    count: number,
+    read?: NonTransactionalRead,
+  ): MaybePromise<TakenNumbers> {
+    const reserved = this.#takeReserved(sequence, count, read);
     return thenMaybe(reserved, (taken) => taken ?? this.#local.add(sequence, count));
   }
 
   #takeReserved(
     { descriptor, isOwn }: KnownSequence,
     count: number,
+    read?: NonTransactionalRead,
   ): MaybePromise<TakenNumbers | undefined> {
     const { keys, reserves } = this.#parts;
-    return isOwn ? undefined : reserves.take(keys.sequence(descriptor.stateId), descriptor, count);
+    return isOwn
+      ? undefined
+      : reserves.take(keys.sequence(descriptor.stateId), descriptor, count, read);
   }
 
   async #take(sequence: KnownSequence, count: number): Promise<TakenNumbers> {

@@ -54,7 +54,9 @@ export class SequenceAnswers {
     const redirect = keepers.redirect(key, question);
     if (redirect !== undefined) return redirect;
     const crowdMs = crowds.measure(key, question);
-    return this.#answer(question, this.#takeHere, (taken) => numbersOf(taken, crowdMs));
+    const { voter } = question;
+    const take: Take = (sequence, count) => this.#takeHere(sequence, count, { voter });
+    return this.#answer(question, take, (taken) => numbersOf(taken, crowdMs));
   }
 
   asDelegate(question: NumbersQuestion): MaybePromise<NumbersAnswer> {
@@ -89,9 +91,11 @@ export class SequenceAnswers {
   }
 
   /** Returns the committed descriptor, or undefined if it cannot be read at once or has another version. */
-  async #readDescriptor({ id, version }: NumbersQuestion): Promise<SequenceDescriptor | undefined> {
+  async #readDescriptor(question: NumbersQuestion): Promise<SequenceDescriptor | undefined> {
     const { kv, keys } = this.#parts;
-    const [bytes] = (await kv.latestGets([{ key: keys.descriptor(id) }], this.#signal, true)) ?? [];
+    const { id, version, voter } = question;
+    const gets = [{ key: keys.descriptor(id) }];
+    const [bytes] = (await kv.latestGets(gets, this.#signal, { voter })) ?? [];
     const found = bytes === undefined ? undefined : decodeDescriptor(bytes);
     if (found?.kind !== 'sequence' || found.version !== version) return undefined;
     this.#descriptors.set(found.stateId, found);

@@ -5,13 +5,18 @@
  *
  * Each sequence has one queue, whose length is bounded by the number of sessions and peers.
  */
+import type { NonTransactionalRead } from '../../base/kv/confirmation.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { KnownSequence, TakenNumbers } from './sequence-numbers.ts';
 import { exhausted } from './sequence-numbers.ts';
-import type { SessionEnv } from '../exec/session-env.ts';
+import type { SessionEnv, SessionTimer } from '../exec/session-env.ts';
 
-export type Take = (sequence: KnownSequence, count: number) => MaybePromise<TakenNumbers>;
+export type Take = (
+  sequence: KnownSequence,
+  count: number,
+  read?: NonTransactionalRead,
+) => MaybePromise<TakenNumbers>;
 
 interface Request {
   readonly sequence: KnownSequence;
@@ -20,14 +25,25 @@ interface Request {
   readonly reject: (error: unknown) => void;
 }
 
+interface Queue {
+  waiting: Request[];
+  running: number;
+  /** When the last batch began. */
+  beganMs: number;
+  timer: SessionTimer | undefined;
+}
+
 export class SequenceBatches {
   readonly #env: SessionEnv;
   readonly #take: Take;
-  readonly #queues = new Map<string, Request[]>();
+  readonly #overlapMs: number;
+  readonly #queues = new Map<string, Queue>();
 
-  constructor(env: SessionEnv, take: Take) {
+  /** A batch waits for the previous one for at most `overlapMs`. */
+  constructor(env: SessionEnv, take: Take, overlapMs = Infinity) {
     this.#env = env;
     this.#take = take;
+    this.#overlapMs = overlapMs;
   }
 
   isServing(sequence: KnownSequence): boolean {
@@ -36,33 +52,42 @@ export class SequenceBatches {
 
   add(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
     return new Promise((resolve, reject) => {
-      const request = { sequence, count, resolve, reject };
       const key = versionKey(sequence.descriptor);
-      const queue = this.#queues.get(key);
-      if (queue !== undefined) {
-        queue.push(request);
-        return;
-      }
-      this.#queues.set(key, [request]);
-      this.#env.scheduler.defer(() => void this.#pump(key));
+      const queue = this.#queues.getOrInsertComputed(key, newQueue);
+      if (queue.waiting.push({ sequence, count, resolve, reject }) === 1)
+        this.#schedule(key, queue);
     });
   }
 
-  async #pump(key: string): Promise<void> {
-    for (;;) {
-      const requests = this.#queues.get(key) ?? [];
-      const first = requests[0];
-      if (first === undefined) break;
-      this.#queues.set(key, []);
-      const count = requests.reduce(addCount, 0);
-      try {
-        distribute(await this.#take(first.sequence, count), requests);
-      } catch (error) {
-        for (const request of requests) request.reject(error);
-      }
-    }
-    this.#queues.delete(key);
+  #schedule(key: string, queue: Queue): void {
+    const { clock, scheduler } = this.#env;
+    const begin = (): void => void this.#begin(key, queue);
+    const waitMs = queue.running === 0 ? 0 : queue.beganMs + this.#overlapMs - clock.monotonicMs();
+    if (waitMs <= 0) scheduler.defer(begin);
+    else if (waitMs < Infinity) queue.timer = scheduler.after(waitMs, begin);
   }
+
+  async #begin(key: string, queue: Queue): Promise<void> {
+    const requests = queue.waiting;
+    const first = requests[0];
+    if (first === undefined) return;
+    queue.timer?.cancel();
+    queue.waiting = [];
+    queue.running++;
+    queue.beganMs = this.#env.clock.monotonicMs();
+    try {
+      distribute(await this.#take(first.sequence, requests.reduce(addCount, 0)), requests);
+    } catch (error) {
+      for (const request of requests) request.reject(error);
+    }
+    if (--queue.running > 0) return;
+    if (queue.waiting.length > 0) void this.#begin(key, queue);
+    else this.#queues.delete(key);
+  }
+}
+
+function newQueue(): Queue {
+  return { waiting: [], running: 0, beganMs: 0, timer: undefined };
 }
 
 /** Requests for different descriptor versions are not batched together, because one of the versions is stale. */

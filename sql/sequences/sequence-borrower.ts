@@ -150,7 +150,7 @@ export class SequenceBorrower {
 
   #request(demands: readonly Demand[]): void {
     const kv = this.#kv;
-    if (!kv.shortcuts['sequence-loans']) return;
+    if (!kv.usesLeases || !kv.shortcuts['sequence-loans']) return;
     const asked = { ts: kv.now(), ...readClocks(this.#env) };
     let loans: Loan[] = [];
     for (const demand of demands) {

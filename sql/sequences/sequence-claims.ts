@@ -2,6 +2,7 @@
  * A *claim* is the condition under which a node may hand out values that it has allocated in advance (TXN-51). The node
  * checks it with a read for each request, or has the catalog's leader guarantee it for a time (sequence-leases.ts).
  */
+import type { NonTransactionalRead } from '../../base/kv/confirmation.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -29,8 +30,13 @@ export function keysToLease({ key, descriptorRow, keeper }: Claim): readonly Key
   return [keeper === undefined ? setvalKey(key) : key, descriptorRow.key];
 }
 
-export function checkClaim(kv: KvClient, claim: Claim, signal: AbortSignal): MaybePromise<boolean> {
-  return thenMaybe(kv.latestGets([claim, claim.descriptorRow], signal, true), (found) => {
+export function checkClaim(
+  kv: KvClient,
+  claim: Claim,
+  signal: AbortSignal,
+  read: NonTransactionalRead = {},
+): MaybePromise<boolean> {
+  return thenMaybe(kv.latestGets([claim, claim.descriptorRow], signal, read), (found) => {
     const [row, descriptor] = found ?? [];
     if (row === undefined || descriptor === undefined) return false;
     const { takeId, keeper } = decodeState(row);

@@ -46,6 +46,7 @@ export class SequenceLeases {
 
   /** Returns true if the claim is certain to be true now. The first call for a claim requests its lease. */
   covers(claim: Claim): boolean {
+    if (!this.#kv.usesLeases) return false;
     const now = readClocks(this.#env);
     const lease = this.#leases.get(claim.key);
     if (lease?.claim !== claim) {

@@ -3,6 +3,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { Claim } from './sequence-claims.ts';
 import type { UnusedNumbers } from './sequence-numbers.ts';
+import type { VoterTerm } from '../../base/kv/confirmation.ts';
 import { question } from '../../base/kv/peer-question.ts';
 import type { Key } from '../../base/span.ts';
 
@@ -24,6 +25,8 @@ export interface NumbersQuestion
   /** OID of the sequence's database. */
   readonly database: number;
   readonly count: number;
+  /** The sender's term in the range of the sequence's row, which can spare the leader a heartbeat (READ-2). */
+  voter?: VoterTerm;
 }
 
 /** Consecutive values of a sequence. */

@@ -51,6 +51,8 @@ export class SequenceRequests {
       if (server === (appointed ?? keepers.appointments.keeperOf(key))) question.isAppointed = true;
       if (failed !== undefined) question.failed = failed;
       if (weight > 1) question.weight = weight;
+      const voter = kv.voterTerm(key);
+      if (voter !== undefined) question.voter = voter;
       const answer = await kv.peers.askPeer(server, SEQUENCE_QUESTIONS.numbers, question);
       if (answer === undefined || answer === 'not keeper') {
         keepers.forget(key, (failed = server));

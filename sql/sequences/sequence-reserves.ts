@@ -19,6 +19,7 @@ import { must } from '../../base/assert.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { abandon, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
+import type { NonTransactionalRead } from '../../base/kv/confirmation.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
@@ -112,12 +113,13 @@ export class SequenceReserves {
 
   /**
    * Allocates `count` values from the sequence's reserve. Returns undefined if there is none, if it has too few values
-   * left, or if it is no longer valid. At the leader, the check normally needs no message and no promise.
+   * left, or if it is no longer valid. `read` says how the leader confirms the check.
    */
   take(
     key: Key,
     sequence: SequenceDescriptor,
     count: number,
+    read: NonTransactionalRead = {},
   ): MaybePromise<TakenNumbers | undefined> {
     const busy = this.#busy.get(key);
     const reserve = busy?.reserves[0];
@@ -125,11 +127,11 @@ export class SequenceReserves {
     const afterLoan = (): Promise<TakenNumbers | undefined> | undefined =>
       isBroken('TXN-37')
         ? undefined
-        : busy.lender.recall()?.then(() => this.take(key, sequence, count));
+        : busy.lender.recall()?.then(() => this.take(key, sequence, count, read));
     if (!hasLeft(reserve, count)) return afterLoan();
     busy.idleMs = 0;
     const isLeased = this.#keepers.isKeeper(key) && this.#leases.covers(reserve.claim);
-    const found = isLeased ? undefined : this.#kv.latestGets(reserve.rows, this.#signal, true);
+    const found = isLeased ? undefined : this.#kv.latestGets(reserve.rows, this.#signal, read);
     return thenMaybe(found, (rows) => {
       const later = afterLoan();
       if (later !== undefined) return later;
@@ -150,7 +152,7 @@ export class SequenceReserves {
     if (!this.#kv.shortcuts['sequence-loans'] || this.#isStopped) return 'busy';
     const lease = busy.lender.leaseFor(reserve.rows.map((row) => row.key));
     if (lease === undefined) return 'busy';
-    const found = this.#kv.latestGets(reserve.rows, this.#signal, true);
+    const found = this.#kv.latestGets(reserve.rows, this.#signal, {});
     if (isPromise(found)) abandon(found);
     if (isPromise(found) || !isUnchanged(reserve, found) || !hasLeft(reserve, 1)) {
       lease.release();

@@ -6,6 +6,7 @@
  * nodes at once.
  */
 import { must } from '../../base/assert.ts';
+import type { NonTransactionalRead } from '../../base/kv/confirmation.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { LruCache } from '../../base/lru-cache.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -74,12 +75,16 @@ export class SequenceStocks {
     );
   }
 
-  take(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
+  take(
+    sequence: KnownSequence,
+    count: number,
+    read?: NonTransactionalRead,
+  ): MaybePromise<TakenNumbers> {
     const stock = this.#stockOf(sequence);
     const isReady =
       !this.#waiting.isServing(sequence) &&
       sizeOf(stock) >= count &&
-      this.#isKnownValid(must(stock.claim));
+      this.#isKnownValid(must(stock.claim), read);
     return isReady ? this.#takeFrom(stock, sequence, count) : this.#waiting.add(sequence, count);
   }
 
@@ -108,11 +113,14 @@ export class SequenceStocks {
     return stock;
   }
 
-  /** A single node has no leases, but reads without a wait. */
-  #isKnownValid(claim: Claim): boolean {
+  /** A single node reads without a wait, and so does a leader whose confirmation may follow later. */
+  #isKnownValid(claim: Claim, read: NonTransactionalRead | undefined): boolean {
     const { kv, leases } = this.#parts;
     if (leases.covers(claim)) return true;
-    const isValid = kv.replicasOf(claim.key).length === 1 && checkClaim(kv, claim, this.#signal);
+    const isImmediate =
+      kv.replicasOf(claim.key).length === 1 ||
+      (read?.onPending !== undefined && kv.leaderOf(claim.key) === kv.nodeId);
+    const isValid = isImmediate && checkClaim(kv, claim, this.#signal, read);
     if (isPromise(isValid)) abandon(isValid);
     return isValid === true;
   }

@@ -52,6 +52,7 @@ async function start(size: number, { seed = 1, isOn = true } = {}) {
       ownMembership: { isVotingMember: true, accepts: () => true },
       majority: { isPartitioned: false },
       leadsEverything: () => false,
+      confirmOnlyRange: () => false,
       nodeInfo: (node) => ({ nodeId: node, isUp: true, locality: undefined }),
     });
     return { self, hlc, clock, transport, counters: env.counters };

@@ -10,6 +10,7 @@ import { RULES } from '../../base/sim-hooks/mutant.ts';
 import { ROOT } from '../support/project-root.ts';
 import { CLOCKS_AND_LEASES } from './mutants/clocks-and-leases.ts';
 import { COMMITS } from './mutants/commits.ts';
+import { CONFIRMATIONS } from './mutants/confirmations.ts';
 import { FEEDS } from './mutants/feeds.ts';
 import { ISOLATION } from './mutants/isolation.ts';
 import { REPLICAS } from './mutants/replicas.ts';
@@ -18,6 +19,7 @@ import type { Scenario } from './mutants/stage.ts';
 /** A mutant has a scenario, or names the file in this folder that tests it both ways on the fixture of its feature. */
 const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   ...CLOCKS_AND_LEASES,
+  ...CONFIRMATIONS,
   ...REPLICAS,
   ...ISOLATION,
   ...COMMITS,

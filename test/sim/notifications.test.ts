@@ -170,7 +170,7 @@ describe('notifications', () => {
 
 describe('the first listener', () => {
   async function start(seed: number, settings = {}) {
-    const setting = await Setting.start(seed, settings);
+    const setting = await Setting.start(seed, { usesLeases: true, ...settings });
     const { world, cluster, leader, others } = setting;
     cluster.net.faults = { lossRate: 0, duplicateRate: 0, delayMinMs: 0.1, delayMaxMs: 0.1 };
     const listener = await world.settle(setting.connect(leader));
@@ -194,7 +194,7 @@ describe('the first listener', () => {
   });
 
   it('needs no lease to expire if reads go through a quorum', async () => {
-    const { setting, world, listener, sender } = await start(6, { reads: 'quorum' });
+    const { setting, world, listener, sender } = await start(6, { usesLeases: false });
     await withBroken('NOTIFY-1', async () => {
       await setting.all(sender, ["NOTIFY a, 'early'"]);
       await setting.all(listener, ['LISTEN a']);

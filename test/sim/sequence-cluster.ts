@@ -27,7 +27,9 @@ export class SequenceCluster {
     settings: Partial<NodeSettings> = {},
     seed = 1,
   ): Promise<SequenceCluster> {
-    const started = new SequenceCluster(await Setting.start(seed, settings, size));
+    const started = new SequenceCluster(
+      await Setting.start(seed, { usesLeases: true, ...settings }, size),
+    );
     for (const id of started.ids) await started.connect(id);
     return started;
   }

@@ -62,7 +62,7 @@ describe('busy sequences on five nodes', () => {
 
 it.each([
   [3, {}],
-  [5, { reads: 'quorum' }],
+  [5, { usesLeases: false }],
   [5, { shortcutsOff: ['sequence-keepers'] }],
 ] as const)('a busy sequence stays at the leader of %i nodes with %j', async (size, settings) => {
   const nodes = await SequenceCluster.start(size, settings);

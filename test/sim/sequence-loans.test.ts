@@ -13,7 +13,7 @@ const NEXT = "SELECT nextval('s')";
 
 /** Returns a cluster in which the node of `borrower` has seen one block that uses `s`, whose last value is 402. */
 async function start(settings: Partial<NodeSettings> = {}) {
-  const at = await Setting.start(1, settings);
+  const at = await Setting.start(1, { usesLeases: true, ...settings });
   const { leader, others } = at;
   const connect = (id: number): Promise<Client> => at.world.settle(at.connect(id));
   const [lender, borrower, third] = [
@@ -120,7 +120,7 @@ describe('a block that has borrowed a sequence', () => {
 });
 
 it('is not lent without leases, or with the shortcut off', async () => {
-  for (const settings of [{ reads: 'quorum' }, { shortcutsOff: ['sequence-loans'] }] as const) {
+  for (const settings of [{ usesLeases: false }, { shortcutsOff: ['sequence-loans'] }] as const) {
     const { borrower, next, asked, open } = await start(settings);
     await open();
     expect(await asked(() => next(borrower))).toEqual(['numbers']);

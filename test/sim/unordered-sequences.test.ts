@@ -57,7 +57,7 @@ it('is copied with its database, and continues after all stocks', async () => {
 });
 
 it('follows setval without leases too', async () => {
-  const quorum = await SequenceCluster.start(3, { reads: 'quorum' });
+  const quorum = await SequenceCluster.start(3, { usesLeases: false });
   await quorum.run(1, 'CREATE SEQUENCE s NO ORDER');
   expect(await quorum.load('s', 2)).toEqual([1, 2, 65, 66, 129, 130]);
   await quorum.run(2, "SELECT setval('s', 1000)");

@@ -26,7 +26,7 @@ const DEFAULT_PROTOCOL: Partial<NodeSettings> = {
   contentionOff: [],
   readLeaseAfterMs: undefined,
   gossipNeighbors: undefined,
-  reads: DEFAULT_SETTINGS.reads,
+  usesLeases: DEFAULT_SETTINGS.usesLeases,
   deferAfterWaits: DEFAULT_SETTINGS.deferAfterWaits,
   raftBatch: DEFAULT_SETTINGS.raftBatch,
   raftPipeline: DEFAULT_SETTINGS.raftPipeline,

@@ -27,6 +27,7 @@ const ANOMALY_OR_BANK = /^NOT strictly serializable$|^bank: /m;
 const FEED_GAP = /^a feed from \d+ to \d+ delivered |after a feed had resolved/;
 const NO_SERIAL_ORDER = /^predicates: no serial order/;
 
+const LEASES = { settings: { usesLeases: true } };
 const SLOW = 400;
 const BRIEF = { thinkMs: 100, minutes: 0.08 };
 const ALL = ['bank', 'lists', 'registers'];
@@ -60,6 +61,7 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
     violation: /above the limit that the wall clocks allow/,
   },
   'CLOCK-5': {
+    ...LEASES,
     workloads: ['many-readers'],
     faults: ['suspend and isolate'],
     thinkMs: 100,
@@ -122,12 +124,19 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
     violation: /transferred locks require an empty lock table|^queues: /,
   },
   'LEASE-2': {
+    ...LEASES,
     workloads: ['many-readers'],
     faults: ['transfer and isolate'],
     violation: STALE_READ,
   },
   'LEASE-3': { workloads: ['bank'], faults: ['split'], ...BRIEF, violation: /^bank: / },
-  'LEASE-4': { workloads: ['stale-reads'], faults: ['suspend and isolate'], violation: STALE_READ },
+  'READ-1': { workloads: ['many-readers'], faults: ['frozen machine'], violation: STALE_READ },
+  'LEASE-4': {
+    ...LEASES,
+    workloads: ['stale-reads'],
+    faults: ['suspend and isolate'],
+    violation: STALE_READ,
+  },
   'NODE-1': {
     workloads: ['registers', 'bank'],
     faults: ['lost disk', 'older disk'],

@@ -28,8 +28,8 @@ export interface Anomaly {
 
 /** The exceptions, or their parts, that no script can show in PostgreSQL. */
 export const NO_COUNTERPART: Readonly<Partial<Record<Exception, string>>> = {
-  [EXCEPTION.pausedMachines]:
-    'PostgreSQL has one node, and so needs no leases. `--reads quorum` removes the exception.',
+  [EXCEPTION.leases]:
+    'PostgreSQL has one node, and so needs no leases. The operator must ask for them.',
   [EXCEPTION.pastReads]:
     'PostgreSQL lacks AS OF SYSTEM TIME and `historical_copies`. The client must ask for either.',
 };

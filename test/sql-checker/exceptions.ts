@@ -4,7 +4,7 @@
  * `anomalies.ts` compares each exception with PostgreSQL.
  */
 export const EXCEPTION = {
-  pausedMachines: 'Paused virtual machines',
+  leases: 'Leases, if you choose them',
   sequenceOrder: 'Gaps and order of sequence numbers',
   clockOrder: 'Order of clock readings',
   skippedRows: 'Rows that `SKIP LOCKED` skips',
@@ -25,7 +25,7 @@ export type Allowed = ReadonlySet<Exception>;
 
 /** The exceptions that the oracle does not allow, and why it does not need to. */
 const NOT_NEEDED: Readonly<Partial<Record<Exception, string>>> = {
-  [EXCEPTION.pausedMachines]:
+  [EXCEPTION.leases]:
     'A simulated fault never stops the monotonic clock of a node that relies on leases.',
   [EXCEPTION.catalogQueries]:
     'No move scans a system catalog. The pattern `dumps` does so at the stricter levels.',

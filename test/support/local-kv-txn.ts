@@ -545,6 +545,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#reads.push(span);
   }
 
+  assumeConfirmed(): void {
+    throw new Error('a local store answers no read without a confirmation');
+  }
+
   assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean> {
     const isEmpty = this.#writes.merged(span, this.#snapshot(), false, 1).length === 0;
     if (isEmpty) this.#assumed = { span, otherwise };

@@ -89,6 +89,7 @@ const BATCH_ROWS = 1000;
 
 export class LocalKv implements KvClient, LocalStore {
   readonly shortcuts = shortcutsWithout();
+  readonly usesLeases = false;
   readonly peers = NO_PEERS;
   /** Local transactions neither reserve nor defer, so this stays empty. */
   readonly contention = new ContentionTracker(
@@ -154,6 +155,10 @@ export class LocalKv implements KvClient, LocalStore {
       this.checkFence(table, TS_MAX);
       return this.read(k, TS_MAX)?.value ?? undefined;
     });
+  }
+
+  voterTerm(): undefined {
+    return undefined;
   }
 
   latestGets(gets: readonly LatestGet[]): MaybePromise<readonly (Uint8Array | undefined)[]> {

@@ -68,17 +68,17 @@ export class ReplicaBench {
   #index = 0;
   #timers: Timed[] = [];
 
-  static async open(start: Key = KEY_MIN): Promise<ReplicaBench> {
+  static async open(start: Key = KEY_MIN, end: Key = KEY_MAX): Promise<ReplicaBench> {
     const made: { bench?: ReplicaBench } = {};
     const env = makeEnv(() => made.bench);
     const engine = new TimedEngine(new MemEngine(), () => made.bench?.diskDelay);
     await engine.open();
     const mvcc = await MvccStore.open(env.scheduler, engine);
-    made.bench = new ReplicaBench(env, mvcc, start);
+    made.bench = new ReplicaBench(env, mvcc, start, end);
     return made.bench;
   }
 
-  private constructor(env: Env, mvcc: MvccStore, start: Key) {
+  private constructor(env: Env, mvcc: MvccStore, start: Key, end: Key) {
     this.env = env;
     this.mvcc = mvcc;
     this.hlc = new Hlc(env.clock, TS_ZERO);
@@ -90,6 +90,7 @@ export class ReplicaBench {
       sendAnswer: () => undefined,
       isPartitioned: () => false,
       leadsEverything: () => false,
+      confirmOnlyRange: () => false,
       isVotingMember: () => true,
     };
     const clock = new QuorumClock(
@@ -101,7 +102,7 @@ export class ReplicaBench {
       rangeId: rangeId(1),
       generation: 0,
       start,
-      end: KEY_MAX,
+      end,
       ...firstReplicas([this.self]),
     };
     this.replica = new Replica(
@@ -125,6 +126,7 @@ export class ReplicaBench {
         announcePrepare: () => undefined,
         neighbours: () => [],
         wake: () => undefined,
+        confirm: () => false,
         version: { current: RELEASE_VERSION },
         takeCensus: () => undefined,
       },
@@ -138,6 +140,7 @@ export class ReplicaBench {
         expedite: () => false,
         isCongested: () => false,
         isQuiescent: () => false,
+        isOnlyVoter: () => false,
         hasSentTimeoutNow: () => false,
         transferLeader: () => undefined,
         stepDown: () => this.replica.onFollower(),

@@ -123,7 +123,7 @@ const EARLY = { trains: 'leaders and early' } as const;
 
 /** Every plan. They are constants, so that planning allocates none. */
 export const PLANS = {
-  ownClock: plan('this node holds every lease', { snapshot: 'own clock' }),
+  ownClock: plan('this node is certain to lead every range', { snapshot: 'own clock' }),
   clockOnly: plan('an opening round does not apply', BY_CLOCK),
   clockInCrowd: plan('many nodes are asking the acceptors', BY_CLOCK),
   clockForLocalReads: plan('no remote reads are expected', { ...BY_CLOCK, trains: 'leaders' }),

@@ -6,6 +6,7 @@
  *   a referenced key is not being removed (TXN-18)  `optimisticLocks`     constraint-locks.ts
  *   a key is unused, or a row exists (TXN-34)       `presumed`            presumed-checks.ts
  *   an update of a hot row succeeds (TXN-34)        `deferred`            deferred-programs.ts
+ *   a sequence's reserve was valid (READ-3)         `ledIn`               unconfirmed-read.ts
  *   no session listens to notifications             a read                empty-span.ts
  *
  * All follow one rule. The assumption becomes a *condition* of the prepare, which the leader checks in the step that

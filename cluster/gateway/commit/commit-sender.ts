@@ -7,7 +7,7 @@
  * outcome (TXN-11). A node whose disk is slower than the network stops accepting early replies for a while.
  */
 import type { Env } from '../../../base/env/env.ts';
-import type { RangeId } from '../../../base/ids.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
@@ -31,6 +31,10 @@ const SLOW_MS = 10;
 const PAUSE_MS = 1000;
 
 const UNKNOWN: SendResult = { kind: 'unknown' };
+const OTHER_LEADER: SendResult = {
+  kind: 'reply',
+  reply: { kind: 'refused', reason: 'lockLost', descriptors: [] },
+};
 
 interface LocalLog {
   commitWithLeader(position: LogPosition): boolean;
@@ -38,6 +42,7 @@ interface LocalLog {
 }
 
 export interface CommitSenderPorts {
+  readonly self: NodeId;
   readonly env: Env;
   readonly router: RangeRouter;
   readonly clock: QuorumClock;
@@ -79,7 +84,11 @@ export class CommitSender {
     options: SendOptions,
     tries = 0,
   ): MaybePromise<SendResult> {
-    const sent = this.#ports.router.sendOnce(descriptor, request, options, tries);
+    const { router, self } = this.#ports;
+    // READ-3: the term is not encoded, so another node would not check it.
+    if (request.ledIn !== undefined && (tries > 0 || router.nodeFor(descriptor) !== self))
+      return OTHER_LEADER;
+    const sent = router.sendOnce(descriptor, request, options, tries);
     const mayBeEarly = sent instanceof Promise && request.acceptsEarlyReply === true;
     return mayBeEarly ? this.#completeIfEarly(sent, descriptor, options) : sent;
   }

@@ -38,7 +38,10 @@ import { sessionWait } from '../../../base/waits.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = {
-  readonly footprint: Pick<Footprint, 'assumptions' | 'presumed' | 'unwrittenLocks'>;
+  readonly footprint: Pick<
+    Footprint,
+    'assumptions' | 'presumed' | 'unconfirmed' | 'unwrittenLocks'
+  >;
   readonly reservations: Pick<TxnReservations, 'waitToWrite'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   mayBackdate(): boolean;
@@ -83,6 +86,8 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
   const { footprint, services } = txn;
   for (let history = NO_HISTORY; ;) {
     if (footprint.presumed !== undefined) await footprint.presumed.beforeAttempt();
+    const confirming = footprint.unconfirmed?.beforeAttempt(services.router, footprint.writes);
+    if (confirming !== undefined) await confirming;
     const locks = footprint.unwrittenLocks();
     const lockedKeys = isPromise(locks) ? await locks : locks;
     const { blocked, backdated, mayUseLeases } = history;

@@ -164,6 +164,7 @@ export class Participants {
       deferred: [],
       notAfter: undefined,
       skipsNotice: false,
+      ledIn: undefined,
     };
     const participant = { range, prepare };
     if (this.list.length > 0) (this.#others ??= new Map()).set(range, participant);

@@ -42,7 +42,7 @@ import { sessionWait } from '../../../base/waits.ts';
 
 type Services = Pick<
   TxnServices,
-  'env' | 'ids' | 'router' | 'census' | 'deadlocks' | 'advisoryLocks'
+  'env' | 'ids' | 'router' | 'replicas' | 'census' | 'deadlocks' | 'advisoryLocks'
 >;
 
 /** The owner of a conflicting claim. Only a record has a key. */

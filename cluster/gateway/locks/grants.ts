@@ -43,6 +43,7 @@ import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/reque
 import type { FenceUnlock, Unlocked } from './unlock.ts';
 import { unlock } from './unlock.ts';
 import type { LockCensus } from './lock-census.ts';
+import type { LocalReplicas } from '../reads/local-replicas.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { SendOptions } from '../routing/range-sender.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -50,6 +51,7 @@ import { threshold } from '../../../base/thresholds.ts';
 export interface GrantPorts {
   readonly router: RangeRouter;
   readonly census: LockCensus;
+  readonly replicas: Pick<LocalReplicas, 'voterTerm'>;
 }
 
 /**
@@ -384,11 +386,17 @@ export class Grants {
 
   /** Verifies with the leaders that all grants are still valid. Throws `conflict`, `unavailable` or `cancelled`. */
   async check(options: SendOptions): Promise<void> {
-    const { router } = this.#services;
+    const { router, replicas } = this.#services;
     for (const kept of this.#grants) {
       await byRange(router, [kept.origin], placeSpan, async (range) => {
         if (!this.#hasLocksIn(kept, range)) return true;
-        const request = { kind: 'checkGrant', txnId: this.txnId, grant: kept.grant } as const;
+        const voter = replicas.voterTerm(range.rangeId);
+        const request = {
+          kind: 'checkGrant',
+          txnId: this.txnId,
+          grant: kept.grant,
+          voter,
+        } as const;
         const { kind } = await router.send(range, request, options);
         if (kind !== 'done' && kind !== 'moved') throw lostLocks();
         return kind === 'done';

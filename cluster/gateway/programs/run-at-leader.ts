@@ -12,6 +12,8 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { type Key, spanCovers, spanHasAll } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { BoundProgram, ProgramCommit } from '../../../base/kv/row-programs.ts';
+import type { LeaderTerm, PendingConfirmation } from '../../../base/kv/confirmation.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RunRequest, Unrouted } from '../../protocol/requests.ts';
@@ -50,8 +52,16 @@ export function runAtLeader(
   program: BoundProgram,
   signal: AbortSignal,
   group: LockGroup | undefined,
+  pending?: PendingConfirmation,
 ): MaybePromise<ProgramCommit | undefined> {
-  const attempt = attemptOf(services, program, signal, undefined, true);
+  // READ-3: only an entry in the same range can verify the read.
+  const range = pending && rangeOf(services, program);
+  if (range !== undefined && range.rangeId !== pending?.rangeId)
+    return pending?.result.then((isConfirmed) =>
+      isConfirmed ? runAtLeader(services, program, signal, group) : undefined,
+    );
+  const ledIn = isBroken('READ-3') ? undefined : pending;
+  const attempt = attemptOf(services, program, signal, undefined, true, ledIn);
   if (attempt === undefined) return undefined;
   if (group?.hasAdvisoryLocks === true) attempt.group = group;
   const sent = attempt.request.program;
@@ -103,6 +113,7 @@ function attemptOf(
   signal: AbortSignal,
   after: AttemptId | undefined,
   mayResend = false,
+  ledIn?: LeaderTerm,
 ): Attempt | undefined {
   const { router, clock, self } = services;
   if (program.lockTimeoutMs > LOCK_TIMEOUT_MAX_MS) return undefined;
@@ -128,6 +139,7 @@ function attemptOf(
     program: bytes === undefined ? program : { bytes },
     ticket: services.commits.ticketFor(descriptor),
     acceptsEarlyReply: services.commits.acceptsEarlyReply(descriptor),
+    ledIn,
   };
   const cancellation = cancellationOf(signal);
   return {

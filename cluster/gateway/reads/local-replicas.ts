@@ -3,6 +3,7 @@ import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Key } from '../../../base/span.ts';
+import type { VoterTerm } from '../../../base/kv/confirmation.ts';
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { RangeReply, LogPosition } from '../../protocol/replies.ts';
@@ -28,6 +29,7 @@ export interface LocalReplicas {
   largeValues(references: readonly LargeValue[]): MaybePromise<readonly (Uint8Array | undefined)[]>;
   hasNewerLocal(range: RangeId, key: Key, ts: Timestamp): boolean;
   leads(range: RangeId): boolean;
+  voterTerm(range: RangeId): VoterTerm | undefined;
   leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined;
   /** Returns the lock queues of the ranges that this node leads. */
   lockQueues(): readonly LockQueue[];

@@ -28,7 +28,7 @@ export function keepRecordOfReads(replica: Replica, leader: LeaderState): Recent
   if (leader.recentReads === undefined) {
     // Every earlier snapshot, closed timestamp and commit is at or below the clock.
     const floor = maxTimestamp(hlc.read(), replica.state.maxTs);
-    const isCovered = guard.tryCover(clock);
+    const isCovered = guard.tryCover(replica);
     leader.recentReads = new RecentReads(
       maxTimestamp(floor, hlc.read()),
       isCovered ? 0 : guard.readCount,

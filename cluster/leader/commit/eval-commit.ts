@@ -100,9 +100,9 @@ export function prepareTxn(
 }
 
 /** TXN-1: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
-function isGatherByItself({ host: { clock } }: Replica, { txnId }: PrepareRequest): boolean {
+function isGatherByItself(replica: Replica, { txnId }: PrepareRequest): boolean {
   if (isBroken('TXN-1 commit')) return true;
-  return clock.isMajorityWith(txnNode(txnId)) || clock.gatherLocally() !== undefined;
+  return replica.host.clock.isMajorityWith(txnNode(txnId)) || replica.canGatherAlone();
 }
 
 export function commit(job: CommitJob): MaybePromise<RangeReply> {
@@ -386,12 +386,12 @@ function revalidateInMemory(
 
 /** Returns whether every latest read of the written keys is covered by a gather (TXN-5). */
 function areReadsCovered(
-  { replica: { host }, leader, commit }: CommitJob,
+  { replica, leader, commit }: CommitJob,
   { stagedSpans }: CommitKeys,
   writes: readonly Write[],
 ): boolean {
-  if (leader.guard.tryCover(host.clock)) return true;
-  if (!host.settings.shortcuts['covered-reads']) return false;
+  if (leader.guard.tryCover(replica)) return true;
+  if (!replica.host.settings.shortcuts['covered-reads']) return false;
   // A read does not list its schema fences. A commit can be backdated only past reads that a gather here has covered.
   const isSpecial = commit.fenceWrites.length > 0 || leader.recentReads !== undefined;
   if (isSpecial || stagedSpans.length > 0) return false;

@@ -67,9 +67,7 @@ export function runAndCommit(
     queueTimeout: { kind: 'lockRefused', reason: 'timeout' },
     deadlineMs: env.responsive.nowMs() + WAIT_MAX_MS,
     isGathered:
-      clock.isMajorityWith(txnNode(txnId)) ||
-      clock.gatherLocally() !== undefined ||
-      isBroken('TXN-1'),
+      clock.isMajorityWith(txnNode(txnId)) || replica.canGatherAlone() || isBroken('TXN-1'),
     guarded: undefined,
     turn: undefined,
     hasLoaded: false,

@@ -18,7 +18,7 @@
  * already took stay with the transaction.
  */
 import type { Cancellation } from '../../../base/cancellation.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { TxnId } from '../../../base/ids.ts';
@@ -54,7 +54,7 @@ import {
 } from '../reads/eval-read.ts';
 import { unsettledReads } from '../commit/filtered-reads.ts';
 import { lockAfterReservations } from '../reservations/reservation-waits.ts';
-import { moved, notLeader, whenApplied } from '../replies.ts';
+import { moved, notLeader } from '../replies.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
@@ -621,12 +621,13 @@ export function checkGrant(
   leader: LeaderState,
   request: CheckGrantRequest,
 ): MaybePromise<RangeReply> {
-  const answer = (): RangeReply => {
-    if (isGrantValid(leader, request.grant, request.txnId)) return { kind: 'done' };
-    return { kind: 'refused', reason: 'lockLost', descriptors: [] };
-  };
-  // Without a lease, commit a no-op entry to prove that this node is still the leader.
-  return replica.hasLease(leader) ? answer() : whenApplied(replica, leader, answer);
+  const reply: RangeReply = isGrantValid(leader, request.grant, request.txnId)
+    ? { kind: 'done' }
+    : { kind: 'refused', reason: 'lockLost', descriptors: [] };
+  // READ-1: a later leader may have granted the rows to another transaction.
+  return thenMaybe(replica.confirm(leader, request.voter), (isConfirmed) =>
+    isConfirmed ? reply : notLeader(replica),
+  );
 }
 
 export function blockersOf(leader: LeaderState, request: BlockersRequest): RangeReply {

@@ -1,12 +1,12 @@
 /**
  * Evaluates reads at the leader of a range.
  *
- * A latest read (TXN-3, `ts` is 0) returns the newest applied state. It needs the lease, and waits for overlapping
- * writes that are prepared, in flight or gathering. The read takes effect in the synchronous step in which these checks
+ * A latest read (TXN-3, `ts` is 0) returns the newest applied state. It waits for a confirmation (READ-1), and for
+ * overlapping writes that are prepared, in flight or gathering. The read takes effect in the step in which these checks
  * pass. Rows that must come from disk are read at that step's HLC value, and every later write gets a higher timestamp.
  *
  * A snapshot read (TXN-2, TXN-4) forwards the HLC to its timestamp, and waits for writes that are prepared or in flight
- * at or below it. It needs no lease, but the read ceiling or an opening round must cover its timestamp. The reply says
+ * at or below it. It needs no confirmation, but the read ceiling or an opening round must cover its timestamp. The reply says
  * whether the whole range is closed at that timestamp, which allows follower reads.
  */
 import type { Cancellation } from '../../../base/cancellation.ts';
@@ -23,7 +23,7 @@ import type { Mvcc } from '../../../storage/mvcc/mvcc.ts';
 import type { GetRequest, RevalidateRequest, ScanRequest } from '../../protocol/requests.ts';
 import type { LogPosition, RangeReply } from '../../protocol/replies.ts';
 import { unsettledReads } from '../commit/filtered-reads.ts';
-import { moved, LOG_REFUSED } from '../replies.ts';
+import { moved, notLeader, LOG_REFUSED } from '../replies.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -48,6 +48,11 @@ export function readRows(
       ? spanHasAll(descriptor, request.keys)
       : spanCovers(descriptor, request.span);
   if (!isOwned) return moved(replica);
+  if (ts === 0 && request.isConfirmed !== true) {
+    const confirmed = confirmRead(replica, leader, request);
+    if (isPromise(confirmed)) return afterConfirmation(replica, request, cancellation, confirmed);
+    if (!confirmed) return notLeader(replica);
+  }
   const blocked =
     ts === 0
       ? admitLatest(replica, leader, request)
@@ -58,7 +63,7 @@ export function readRows(
 
   const latest = ts === 0 ? leader.guard.readCount : 0;
   if (request.kind === 'scan') leader.recentReads?.noteSpans([request.span], ts, latest);
-  else if (request.isNonTransactional !== true)
+  else if (request.nonTransactional === undefined)
     leader.recentReads?.noteKeys(request.keys, ts, latest);
   const at: ReadAt =
     ts === 0
@@ -307,16 +312,35 @@ export function raiseCeiling(
   return LOG_REFUSED;
 }
 
+function confirmRead(replica: Replica, leader: LeaderState, read: Read): MaybePromise<boolean> {
+  const result = replica.confirm(leader, read.voter);
+  if (!isPromise(result)) return result;
+  const onPending = read.kind === 'get' ? read.nonTransactional?.onPending : undefined;
+  if (onPending === undefined) return result;
+  onPending({ rangeId: replica.rangeId, term: leader.term, result });
+  return true;
+}
+
+function afterConfirmation(
+  replica: Replica,
+  read: Read,
+  cancellation: Cancellation | undefined,
+  confirmed: Promise<boolean>,
+): Promise<RangeReply> {
+  read.observer?.watch({ name: 'confirmation' }, confirmed);
+  return confirmed.then((isConfirmed) =>
+    isConfirmed
+      ? replica.handle(Object.assign({}, read, { isConfirmed }), cancellation)
+      : notLeader(replica),
+  );
+}
+
 function admitLatest(replica: Replica, leader: LeaderState, read: Read): Blocked {
-  if (!replica.hasLease(leader)) {
-    reached('lease: a latest read was refused');
-    return { kind: 'unavailable', reason: 'its leader has no valid lease' };
-  }
   const { guard } = leader;
   if (guard.blocks(read)) return leaderWait(leader, read, 'commit wait', guard.whenUnguarded());
   const writer = writerOf(replica, leader, read, TS_MAX);
   if (writer !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(writer, read);
-  if (read.kind === 'scan' || read.isNonTransactional !== true)
+  if (read.kind === 'scan' || read.nonTransactional === undefined)
     guard.noteRead(read, replica.host.clock);
   return undefined;
 }

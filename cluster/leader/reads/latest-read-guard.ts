@@ -30,7 +30,12 @@ export interface GuardedKeys {
 /** The keys or the span of a latest read. */
 export type ReadKeys = { readonly keys: readonly Key[] } | { readonly span: Span };
 
-export type GuardClock = Pick<QuorumClock, 'lastBegun' | 'lastFinished' | 'gatherLocally'>;
+export type GuardClock = Pick<QuorumClock, 'lastBegun' | 'lastFinished'>;
+
+interface GuardedReplica {
+  readonly host: { readonly clock: GuardClock };
+  canGatherAlone(): boolean;
+}
 
 interface UncoveredRead {
   readonly read: ReadKeys;
@@ -121,10 +126,10 @@ export class LatestReadGuard {
    * Returns true if a write may proceed without a clock round: no gather is needed, or this node can gather locally
    * (CLOCK-5). Otherwise the write must call `gather` first.
    */
-  tryCover(clock: GuardClock): boolean {
+  tryCover(replica: GuardedReplica): boolean {
     if (!this.needsGather) return true;
-    if (clock.gatherLocally() !== undefined) this.#coveredReads = this.readCount;
-    this.dropCovered(clock);
+    if (replica.canGatherAlone()) this.#coveredReads = this.readCount;
+    this.dropCovered(replica.host.clock);
     return this.#coveredReads === this.readCount;
   }
 

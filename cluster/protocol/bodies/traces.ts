@@ -3,7 +3,7 @@ import type { Wait, WaitName } from '../../../base/waits.ts';
 
 /** A wait, or another step that takes time. */
 export interface LeaderStep extends Pick<Wait, 'blockers'> {
-  readonly name: WaitName | 'clock round' | 'recovery';
+  readonly name: WaitName | 'clock round' | 'confirmation' | 'recovery';
 }
 
 export interface LeaderEvent {

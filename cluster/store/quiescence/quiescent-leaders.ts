@@ -127,16 +127,11 @@ export class QuiescentLeaders {
     }
   }
 
-  /** Sends the beat of a round. Returns false if `peer` gets no beats. */
+  /** Sends a beat now, in addition to those of the ticks. Returns false if `peer` gets no beats. */
   beatTo(peer: NodeId, announcement: Announcement | undefined): boolean {
     const link = this.#links.get(peer);
     if (link !== undefined) this.#beat(link, announcement);
     return link !== undefined;
-  }
-
-  /** Sends the coalesced heartbeats now, in addition to those of the ticks. */
-  sendHeartbeats(): void {
-    for (const link of this.#links.values()) this.#beat(link);
   }
 
   #beat(link: Link, announcement?: Announcement): void {

@@ -10,6 +10,7 @@
  */
 import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { Announcement } from '../../protocol/bodies/heartbeats.ts';
+import type { Recipients } from '../../raft/leadership.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { nextCampaigners } from '../campaigns.ts';
 import type { RaftGroup } from '../raft-group.ts';
@@ -166,13 +167,16 @@ export class QuiescentRanges {
   }
 
   /** Sends heartbeats for the ranges now, without waking those that are quiescent. */
-  sendHeartbeats(groups: readonly RaftGroup[]): void {
+  sendHeartbeats(groups: readonly RaftGroup[], to: Recipients = 'all'): void {
+    let followers: Set<NodeId> | undefined;
     for (const group of groups) {
-      if (!this.#awake.has(group)) continue;
-      group.heartbeat();
-      this.#ports.schedule(group);
+      if (this.#awake.has(group)) {
+        group.heartbeat(to);
+        this.#ports.schedule(group);
+      } else for (const { peer } of group.raft.recipients(to)) (followers ??= new Set()).add(peer);
     }
-    if (groups.some(({ quiet }) => quiet !== undefined)) this.#leaders.sendHeartbeats();
+    if (followers !== undefined)
+      for (const peer of followers) this.#leaders.beatTo(peer, undefined);
   }
 
   #onQuiesced(group: RaftGroup): void {

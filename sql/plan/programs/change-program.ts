@@ -9,7 +9,7 @@ import { lazy } from '../../../base/lazy.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { type Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { mayWait } from '../../algebra/walk.ts';
+import { mayWait, someScalar } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
@@ -57,12 +57,19 @@ export function commandTagPrefix(kind: RowChange['kind'] | 'merge'): string {
   return kind === 'insert' || kind === 'upsert' ? 'INSERT 0' : kind.toUpperCase();
 }
 
+/** A volatile function such as `set_config` could keep a number that it gets as an argument. */
+function mayKeepNumber(part: Scalar): boolean {
+  return part.kind === 'call' && part.fn.volatility === 'volatile' && part.args.some(mayWait);
+}
+
 export class ChangeProgram {
   readonly kind = 'change';
   readonly table: TableFence;
   readonly compiled: CompiledChange;
   readonly encoder = lazy(() => new ChangeEncoder(this.compiled));
   readonly usesSequences: boolean;
+  /** True for a plain INSERT whose sequence numbers go nowhere but into its row and its `RETURNING` list. */
+  readonly onlyStoresNumbers: boolean;
   /** A program with triggers runs only at a leader or in a routine. It may give up, and the operators then run. */
   readonly hasTriggers: boolean;
   readonly isQuery: boolean;
@@ -88,7 +95,10 @@ export class ChangeProgram {
     const word = isQuery ? 'SELECT' : commandTagPrefix(change.kind);
     this.table = compiled.codec.fence;
     this.compiled = compiled;
-    this.usesSequences = [...source.outputs, ...(values?.of ?? [])].some((v) => v && mayWait(v));
+    const computed = [...source.outputs, ...(values?.of ?? [])];
+    this.usesSequences = computed.some((v) => v && mayWait(v));
+    this.onlyStoresNumbers =
+      change.kind === 'insert' && !computed.some((v) => v && someScalar(v, mayKeepNumber));
     this.#mayWait = this.usesSequences || mayOffload(source.outputs);
     this.hasTriggers = hasTriggers;
     this.isQuery = isQuery;

@@ -38,6 +38,8 @@ import { microsOf } from '../../exec/session-env.ts';
 export interface ProgramCall extends WithValues<Plan> {
   readonly route: RowRoute;
   readonly evalContext: EvalContext;
+  /** True for a client's own statement. Nothing then runs between the program and its response. */
+  readonly isDirect?: boolean;
 }
 
 export interface ProgramResult {
@@ -55,6 +57,24 @@ export function runProgram(
   ctx: SessionContext,
   call: ProgramCall,
 ): Steps<ProgramResult | undefined> {
+  const { plan } = call;
+  const { unconfirmed } = ctx.sequences;
+  if (unconfirmed.pending !== undefined) {
+    if (plan.program?.kind !== 'change' || !unconfirmed.areHiddenFrom(plan.program))
+      return afterConfirmation(ctx, call);
+  }
+  return startProgram(ctx, call);
+}
+
+function* afterConfirmation(
+  ctx: SessionContext,
+  call: ProgramCall,
+): Steps<ProgramResult | undefined> {
+  yield* ctx.sequences.unconfirmed.confirm();
+  return yield* startProgram(ctx, call);
+}
+
+function startProgram(ctx: SessionContext, call: ProgramCall): Steps<ProgramResult | undefined> {
   const { plan } = call;
   ctx.throwIfAborted();
   ctx.advisory.beginStatement();
@@ -106,8 +126,11 @@ function* runChange(
   const isSpread = isOwn && program.usesSequences && ctx.shared.leaderRuns.spread.has(program);
   if (isSpread) ctx.beginBlock(false, { mayPresume: true });
   let frame = frameOfCall(ctx, call);
+  const { unconfirmed } = ctx.sequences;
+  const showsRow = program.compiled.change.returning.length > 0;
+  const hidesNumbers = call.isDirect === true && program.onlyStoresNumbers && (isOwn || !showsRow);
   try {
-    let args = bindChange(ctx, program, frame);
+    let args = bindChange(ctx, program, frame, hidesNumbers);
     if (args instanceof Suspended) args = yield* args.steps;
     if (args === 'declined') return undefined;
     let isRefused = false;
@@ -118,8 +141,12 @@ function* runChange(
       const write = writeOf(ctx, program, args);
       const commit = isSpread
         ? undefined
-        : write && (yield* wait(ctx.shared.kv.runAtLeader(write, ctx.signal, ctx.advisory.group)));
+        : write &&
+          (yield* wait(
+            ctx.shared.kv.runAtLeader(write, ctx.signal, ctx.advisory.group, unconfirmed.pending),
+          ));
       if (commit !== undefined) {
+        unconfirmed.clear();
         ctx.shared.leaderRuns.note(program, true);
         return yield* wait(committed(ctx, plan, must(write), commit));
       }
@@ -143,6 +170,7 @@ function* runChange(
     if (args !== undefined && row !== undefined)
       ctx.related.countChanges(program.compiled.table.id, args.write, 1);
     else if (program.isQuery) return undefined;
+    if (showsRow && unconfirmed.pending !== undefined) yield* unconfirmed.confirm();
     countRoute(ctx, isOwn ? 'row in its own transaction' : 'row in the block');
     return { plan, row };
   } catch (error) {
@@ -174,6 +202,7 @@ export function bindChange(
   ctx: SessionContext,
   program: ChangeProgram,
   frame: Frame,
+  hidesNumbers = false,
 ): ChangeArguments | undefined | 'declined' | Suspended<ChangeArguments | undefined> {
   const links = program.linksIn(frame);
   if (links === undefined) return 'declined';
@@ -182,13 +211,18 @@ export function bindChange(
     : undefined;
   const binding = program.bind(frame, links, triggers);
   return program.usesSequences && binding instanceof Suspended
-    ? new Suspended(withSequences(ctx, program, binding.steps))
+    ? new Suspended(withSequences(ctx, program, binding.steps, hidesNumbers))
     : binding;
 }
 
-function* withSequences<T>(ctx: SessionContext, program: ChangeProgram, steps: Steps<T>): Steps<T> {
+function* withSequences<T>(
+  ctx: SessionContext,
+  program: ChangeProgram,
+  steps: Steps<T>,
+  hidesNumbers: boolean,
+): Steps<T> {
   const use = program.compiled.change.kind === 'insert' ? 'insert' : 'change';
-  ctx.sequences.begin(sequenceNames(ctx), use);
+  ctx.sequences.begin(sequenceNames(ctx), use, hidesNumbers ? program.table.tableId : undefined);
   try {
     return yield* steps;
   } finally {

@@ -220,6 +220,7 @@ export class StatementLifecycle {
         }
         ctx.tracer?.noteRerun('retry', failure);
         unit.restart(failure, sink);
+        ctx.sequences.unconfirmed.clear();
         job.portal?.restart();
         i = unit.index;
         yield* wait(this.#timeout.during(job, unit.countRetry(failure)));
@@ -265,6 +266,8 @@ export class StatementLifecycle {
             }
           }
           if (result === undefined) {
+            if (ctx.sequences.unconfirmed.pending !== undefined)
+              yield* confirmNumbers(ctx, job, traits);
             const parsedJob = job.parsed === undefined ? yield* withSyntax(ctx, job) : job;
             try {
               const running = this.#runner.start(parsedJob, withSink(mode, sink));
@@ -409,7 +412,7 @@ export class StatementLifecycle {
     if (route === undefined) return undefined;
     const evalContext = this.evalContext();
     const parameters = job.parsed ? job.parameters.values : literalsOf(job, plan, evalContext);
-    return parameters && { plan, route, evalContext, parameters };
+    return parameters && { plan, route, evalContext, parameters, isDirect: true };
   }
 
   /** Like `#readyCall`, for a statement whose row program depends on the partition that its parameters select. */
@@ -419,7 +422,7 @@ export class StatementLifecycle {
     if (parameters === undefined) return undefined;
     const plan = cachedPartitionPlan(this.#ctx, whole, parameters);
     const route = rowRouteOf(this.#ctx, plan, mode);
-    return route && { plan, route, evalContext, parameters };
+    return route && { plan, route, evalContext, parameters, isDirect: true };
   }
 
   /** Gives undefined if the statement must go to its handler. */
@@ -480,4 +483,16 @@ function beginTracking({ prepared, tracker }: SessionState, job: ClientJob): voi
   if (job.portal?.isDone === true) return;
   tracker.begin(text, parsed, job.parsed ? undefined : job.ready.known.plan);
   if (job.portal?.rows !== undefined) tracker.resume(job.portal);
+}
+
+/** READ-3: a COMMIT verifies the numbers itself, and a ROLLBACK must succeed without them. */
+function* confirmNumbers(
+  { sequences }: SessionState,
+  job: ClientJob,
+  traits: StatementTraits,
+): Steps<void> {
+  if (job.parsed?.statement.kind === 'commit') return;
+  yield* traits.isAllowedInFailedBlock
+    ? sequences.unconfirmed.settle()
+    : sequences.unconfirmed.confirm();
 }

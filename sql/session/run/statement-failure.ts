@@ -27,8 +27,11 @@ export function translateError({ signal, shared }: SessionContext, error: unknow
 }
 
 /** Counts the failure, fails or ends the transaction, and returns the error to report. */
-export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> {
+export function* failureOf(ctx: SessionContext, thrown: unknown): Steps<unknown> {
   const { block } = ctx;
+  // READ-3: a stale sequence number may have caused the error, or appear in it.
+  const leaderChange = yield* ctx.sequences.unconfirmed.settle();
+  const error = leaderChange === undefined || mayHaveCommitted(ctx, thrown) ? thrown : leaderChange;
   const blamed = yield* blameStaleToken(ctx, block?.fencingTokens, translateError(ctx, error));
   yield* cacheConflictTable(ctx, blamed);
   let failure = translateError(ctx, blamed);
@@ -47,4 +50,9 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   // Wait until the locks are released, because a client that sees the error may rely on that.
   if (block !== undefined) yield* block.whenUnlocked();
   return failure;
+}
+
+function mayHaveCommitted(ctx: SessionContext, error: unknown): boolean {
+  const failure = translateError(ctx, error);
+  return failure instanceof SqlError && failure.sqlState === SQLSTATE.STATEMENT_COMPLETION_UNKNOWN;
 }

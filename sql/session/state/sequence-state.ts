@@ -28,6 +28,7 @@ import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { type Timestamp, minTimestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
+import { UnconfirmedNumbers } from './unconfirmed-numbers.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /**
@@ -100,6 +101,7 @@ interface DrawingSession {
 }
 
 export class SequenceState implements SequenceHooks {
+  readonly unconfirmed = new UnconfirmedNumbers(() => this.discard());
   readonly #ctx: DrawingSession;
   /** The value of `currval` by sequence id: the last value that this session received or set. */
   #current = new Map<number, bigint>();
@@ -109,6 +111,8 @@ export class SequenceState implements SequenceHooks {
   #lastId: number | undefined;
   #names: SequenceNames | undefined;
   #use: RowUse = 'query';
+  /** The table of a new row whose numbers may be confirmed later. */
+  #hiddenIn: number | undefined;
   readonly #pools = new Map<string, Pool>();
   readonly #rows = new Map<number, SequenceValue>();
   readonly #serials = new Map<string, string | null>();
@@ -135,9 +139,10 @@ export class SequenceState implements SequenceHooks {
   }
 
   /** Starts a statement, discarding the previous statement's name lookups. */
-  begin(names: SequenceNames, use: RowUse = 'query'): void {
+  begin(names: SequenceNames, use: RowUse = 'query', hiddenIn?: number): void {
     this.#names = names;
     this.#use = use;
+    this.#hiddenIn = hiddenIn;
     if (this.#pools.size > 0) this.#pools.clear();
     if (this.#rows.size > 0) this.#rows.clear();
     if (this.#serials.size > 0) this.#serials.clear();
@@ -156,6 +161,7 @@ export class SequenceState implements SequenceHooks {
     for (const pool of this.#pools.values())
       if (pool.next < (pool.taken?.values.length ?? 0)) (unused ??= new Set()).add(pool);
     this.#pools.clear();
+    this.#hiddenIn = undefined;
     return unused === undefined ? NO_STEPS : this.#giveBack(unused);
   }
 
@@ -357,8 +363,10 @@ export class SequenceState implements SequenceHooks {
       this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence);
     const hasSnapshot = block?.txn.snapshotTs !== undefined;
     const opening = isRemote && !hasSnapshot ? this.#openAhead(block.txn) : undefined;
+    const read =
+      this.#hiddenIn === undefined ? undefined : this.unconfirmed.readFor(this.#hiddenIn);
     pool.taken = yield* this.#retryIfChanged(name, pool, () =>
-      this.#call(pool.sequence, (allocator) => allocator.allocate(pool.sequence, count)),
+      this.#call(pool.sequence, (allocator) => allocator.allocate(pool.sequence, count, read)),
     );
     if (opening !== undefined) yield* wait(opening);
     const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);

@@ -291,7 +291,11 @@ function* runAll(tasks: Iterable<() => Steps<void>>): Steps<void> {
 /** Commits the block, or returns false if it had a conflict and has been replayed instead (TXN-21). */
 function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean> {
   const { log } = block;
+  const { unconfirmed } = ctx.sequences;
   try {
+    // READ-3: triggers and cursors could read the new rows, and no leader verifies those of a temporary table.
+    if (block.hasUnchecked || ctx.portals.hasDeclared || ctx.temporary.isInUse)
+      yield* unconfirmed.confirm();
     if (block.hasUnchecked) {
       // Deferred triggers can send notices and have effects, like a statement.
       if (log !== undefined && ctx.sink !== undefined) ctx.recorder.record(log, ctx.sink);
@@ -304,7 +308,9 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.copies !== undefined) forgetSources(ctx, block);
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));
     if (ctx.notifications.count > 0) yield* ctx.notifications.beforeCommit();
+    if (unconfirmed.pending !== undefined) block.txn.assumeConfirmed(unconfirmed.pending);
     const ts = yield* commitTxn(ctx, block);
+    if (ts !== undefined) unconfirmed.clear();
     if (ts !== undefined) ctx.lastCommitTs = ts;
     if (block.versions !== undefined) yield* block.versions.afterCommit(ts !== undefined);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;

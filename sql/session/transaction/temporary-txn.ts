@@ -9,6 +9,7 @@
  * for permanent tables. test/sim/temporary-txn.test.ts checks that.
  */
 import { must } from '../../../base/assert.ts';
+import type { PendingConfirmation } from '../../../base/kv/confirmation.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
@@ -443,6 +444,10 @@ export class TemporaryTxn implements SessionTxn {
 
   assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean> {
     return this.#txn.assumeEmpty(span, otherwise);
+  }
+
+  assumeConfirmed(pending: PendingConfirmation): void {
+    this.#txn.assumeConfirmed(pending);
   }
 
   get sources(): SessionTxn['sources'] {

@@ -144,7 +144,7 @@ function describeNode(
   if (state === 'down')
     texts.push('is down: every write that it acknowledged is still on its disk');
   if (state === 'paused') {
-    texts.push('is paused: the other nodes treat it as down, and its leases expire');
+    texts.push('is paused: the other nodes treat it as down, and replace it as a leader');
   }
   if (state === 'unknown') {
     const whom = seenFrom === undefined ? '' : ` to node ${seenFrom}`;

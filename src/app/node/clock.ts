@@ -31,6 +31,7 @@ interface ClockParts {
   readonly ownMembership: Pick<Membership, 'isVotingMember' | 'accepts'>;
   readonly majority: Pick<MajorityMonitor, 'isPartitioned'>;
   readonly leadsEverything: () => boolean;
+  readonly confirmOnlyRange: ClockPeers['confirmOnlyRange'];
   readonly nodeInfo: (node: NodeId) => NodeInfo;
 }
 
@@ -41,6 +42,7 @@ export function makeClock(parts: ClockParts): [QuorumClock, RelayedGathers] {
     sendAnswer: (to, answer) => transport.cast(to, MESSAGES.clockAnswer, answer),
     isPartitioned: () => parts.majority.isPartitioned,
     leadsEverything: parts.leadsEverything,
+    confirmOnlyRange: parts.confirmOnlyRange,
     isVotingMember: () => ownMembership.isVotingMember,
   };
   const { acceptors } = membership.current;

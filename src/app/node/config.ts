@@ -91,8 +91,11 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
    * rules, and `off` disables the prompt. Defaults to `password`, or to `trust` in a demo.
    */
   readonly consoleSql?: 'password' | 'trust' | 'off';
-  /** With `lease`, latest reads are served under the leader's lease. With `quorum`, every read is a snapshot read. */
-  readonly reads: 'lease' | 'quorum';
+  /**
+   * True with `--reads lease`. Releases up to 8 saved their default as `reads`, which therefore shows no choice. That field
+   * stays in their files for a return to release 8.
+   */
+  readonly usesLeases: boolean;
   readonly connectionsMax: number;
   /** Addresses on which to accept SQL clients (see `listen-addresses.ts`). Defaults to the node's `host`. */
   readonly listen?: readonly string[] | undefined;
@@ -168,7 +171,7 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   autovacuum: true,
   selfRepair: true,
   autoFinalize: true,
-  reads: 'lease',
+  usesLeases: false,
   connectionsMax: 1000,
   isNetworkInsecure: false,
   logSegmentBytes: 64 << 20,

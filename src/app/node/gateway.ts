@@ -98,11 +98,7 @@ export interface Gateway {
 
 export function makeGateway(parts: GatewayParts): Gateway {
   const { self, env, settings, hlc, clock, transport, membership, store } = parts;
-  const shortcuts = shortcutsWithout([
-    ...(settings.shortcutsOff ?? []),
-    // It has a lease, and quorum reads rely on no clock.
-    ...(settings.reads === 'quorum' ? (['unheard-notifications'] as const) : []),
-  ]);
+  const shortcuts = shortcutsWithout(settings.shortcutsOff);
   const sender = new RangeSender(env, self, {
     local: store,
     handleTraced: (request, cancellation) =>
@@ -122,6 +118,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     self,
     env,
     shortcuts,
+    usesLeases: settings.usesLeases,
     hlc,
     clock,
     router,
@@ -135,6 +132,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
       isEnabled: shortcuts['read-leases'],
     }),
     commits: new CommitSender({
+      self,
       env,
       router,
       clock,

@@ -220,6 +220,7 @@ export abstract class KvNode {
       ownMembership: this.ownMembership,
       majority: this.#majority,
       leadsEverything: () => this.store.leadsEverything(),
+      confirmOnlyRange: () => this.store.confirmOnlyRange(),
       nodeInfo: (node) => this.#nodeInfo(node),
     });
     this.#floor = new SnapshotFloor({

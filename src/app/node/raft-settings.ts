@@ -34,6 +34,6 @@ export function raftOptionsOf(settings: NodeSettings): RaftOptions {
 }
 
 /** Returns the duration of a leader lease (LEASE-8), or 0 if leases are disabled. */
-export function leaseMsOf({ reads }: NodeSettings): number {
-  return reads === 'lease' ? promiseTicksOf(ELECTION_TICKS) * TICK_MS * (1 - DRIFT_SHARE) : 0;
+export function leaseMsOf({ usesLeases }: NodeSettings): number {
+  return usesLeases ? promiseTicksOf(ELECTION_TICKS) * TICK_MS * (1 - DRIFT_SHARE) : 0;
 }

@@ -44,6 +44,7 @@ export const LASTING_FAULTS = [
   'delayed split election',
   'hidden transfer',
   'slow outbound links',
+  'frozen machine',
 ] as const;
 export type Fault = (typeof FAULTS)[number] | (typeof LASTING_FAULTS)[number];
 

@@ -44,6 +44,7 @@ export class FaultInjector {
   readonly #isStorageSlow: boolean;
   readonly #areConnectionsReset: boolean;
   readonly #hidesTransfers: boolean;
+  readonly #freezesMachines: boolean;
   readonly #slowsOutboundLinks: boolean;
   readonly #splitElections: SplitElectionDelay | undefined;
   readonly #split: () => void;
@@ -75,6 +76,7 @@ export class FaultInjector {
     this.#isStorageSlow = options.kinds.includes('slow storage');
     this.#areConnectionsReset = options.kinds.includes('reset connections');
     this.#slowsOutboundLinks = options.kinds.includes('slow outbound links');
+    this.#freezesMachines = options.kinds.includes('frozen machine');
     this.#hidesTransfers = options.kinds.includes('hidden transfer');
     if (this.#areConnectionsReset) {
       cluster.net.connectMs = () => world.random.next() ** 2 * CONNECT_MAX_MS;
@@ -103,6 +105,7 @@ export class FaultInjector {
     if (this.#hidesTransfers) this.#hideTransfer();
     if (this.#slowsOutboundLinks) this.#delayMessagesFromFastest();
     if (this.#kinds.length > 0) await this.#beginSome();
+    if (this.#freezesMachines) this.#freezeLeader();
     if (this.#areConnectionsReset) this.#resetConnections();
   }
 
@@ -544,14 +547,25 @@ export class FaultInjector {
   /** Suspends a leader's machine. When it resumes, it is still partitioned from the cluster. */
   #suspendAndIsolate(victim: Machine): void {
     const [machine] = this.#leadership() ?? [victim];
-    const { process, clock, id } = machine;
+    machine.clock.suspend();
+    this.#stopAndIsolate('suspend and isolate', machine, 'suspended');
+  }
+
+  /** In every second round, pauses a leader's machine so that none of its clocks shows the pause. A lease is then unsafe. */
+  #freezeLeader(): void {
+    const [machine] = this.#leadership() ?? [];
+    if (machine === undefined || this.#world.random.next() < 0.5) return;
+    machine.clock.freeze();
+    this.#stopAndIsolate('frozen machine', machine, 'frozen');
+  }
+
+  #stopAndIsolate(kind: Fault, { process, clock, id }: Machine, how: string): void {
     const ms = this.#world.random.int(500, 2500);
     this.#note(
-      'suspend and isolate',
-      `the machine of node ${id} is suspended for ${ms} ms and partitioned from the cluster`,
+      kind,
+      `the machine of node ${id} is ${how} for ${ms} ms and partitioned from the cluster`,
     );
     process?.pause();
-    clock.suspend();
     this.#cluster.net.isolate(id);
     this.#world.after(ms, () => {
       clock.wake();

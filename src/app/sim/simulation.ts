@@ -165,6 +165,9 @@ const OPTIONAL_WORKLOADS = new Map([
 const DEFERRING_SHARE = 0.5;
 /** Fraction of random-fault runs that change membership and replica placement. */
 const RESHAPING_SHARE = 0.4;
+/** Only runs without leases get frozen machines. */
+const FREEZING_SHARE = 0.4;
+const LEASES_SHARE = 0.3;
 /** Fraction of random-fault runs that corrupt stored values. These runs have no other fault that loses data. */
 const FLIPPING_SHARE = 0.15;
 /** Fraction of random-fault runs in which engine and file operations take virtual time. */
@@ -246,11 +249,11 @@ class Simulation {
     };
     const { hasExactClocks = false } = options;
     const skewMaxMs = hasExactClocks ? 0 : pick(random, [0, 1000, 120_000, 3e10]);
-    // Leases depend on bounded clock rate error, so only runs with quorum reads get a large error.
-    const reads = options.settings?.reads ?? drawn.reads;
-    const rateErrorMax = hasExactClocks ? 0 : reads === 'quorum' ? 0.3 : pick(random, [0, 0.03]);
+    // Leases depend on bounded clock rate error, so only runs without them get a large error, or frozen machines.
+    const usesLeases = (options.settings?.usesLeases ?? drawn.usesLeases) === true;
+    const rateErrorMax = hasExactClocks ? 0 : usesLeases ? pick(random, [0, 0.03]) : 0.3;
     const ownRandom = seededRandom(options.seed + 2);
-    const { kinds, reshapes } = drawFaults(options, random, ownRandom);
+    const { kinds, reshapes } = drawFaults(options, random, ownRandom, usesLeases);
     const workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
     this.#bulk = workloads.some(({ isBulk }) => isBulk) ? drawSmallBulk(random) : undefined;
@@ -612,7 +615,7 @@ function drawSettings(random: Random): Partial<NodeSettings> {
   };
   return {
     ...(random.next() < 0.4 ? tight : {}),
-    reads: random.next() < 0.8 ? 'lease' : 'quorum',
+    usesLeases: random.next() < LEASES_SHARE,
     ...drawBatching(random, 0.9),
     checkpointSpreadMs: pick(random, [0, 500, 15_000]),
     // Safety must not depend on this limit (CLOCK-4), so some runs make it very loose.
@@ -633,6 +636,7 @@ function drawFaults(
   { seed, faults, reshapes: given }: SimulationOptions,
   random: Random,
   ownRandom: Random,
+  usesLeases: boolean,
 ): { readonly kinds: readonly Fault[]; readonly reshapes: readonly Reshape[] } {
   if (faults !== undefined) return { kinds: faults, reshapes: given ?? [] };
   const kinds: Fault[] = FAULTS.filter(() => random.next() < 0.3);
@@ -644,6 +648,7 @@ function drawFaults(
     kinds.push('delayed split election');
   if (lasting.next() < HIDDEN_TRANSFER_SHARE) kinds.push('hidden transfer');
   if (lasting.next() < SLOW_OUTBOUND_SHARE) kinds.push('slow outbound links');
+  if (lasting.next() < FREEZING_SHARE && !usesLeases) kinds.push('frozen machine');
   const reshapes = given ?? drawReshapes(seed);
   if (ownRandom.next() >= FLIPPING_SHARE) return { kinds, reshapes };
   const keepsCopies = (kind: Fault | Reshape): boolean => !LOSSES.includes(kind);

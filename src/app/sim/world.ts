@@ -188,7 +188,7 @@ function afterTick(resume: (value?: unknown) => void): void {
 
 /**
  * The clocks of one simulated machine. The wall clock can be skewed, and the monotonic clock stops while the machine is
- * suspended.
+ * suspended. All clocks stop while it is frozen, as when its host pauses a virtual machine.
  */
 export class SimClock implements Clock {
   readonly #world: SimWorld;
@@ -198,6 +198,8 @@ export class SimClock implements Clock {
   skewMs: number;
   #suspendedMs = 0;
   #suspendedAt: number | undefined;
+  #frozenMs = 0;
+  #frozenAt: number | undefined;
 
   constructor(world: SimWorld, options: { readonly skewMs: number; readonly rate: number }) {
     this.#world = world;
@@ -206,7 +208,7 @@ export class SimClock implements Clock {
   }
 
   wallMs(): number {
-    return EPOCH_UNIX_MS + 1e9 + this.skewMs + this.#world.nowMs * this.rate;
+    return EPOCH_UNIX_MS + 1e9 + this.skewMs + this.#unfrozenMs() * this.rate;
   }
 
   monotonicMs(): number {
@@ -222,16 +224,27 @@ export class SimClock implements Clock {
   }
 
   #nowMs(): number {
-    return this.#world.nowMs + (this.#world.taskMs?.() ?? 0);
+    return this.#unfrozenMs() + (this.#world.taskMs?.() ?? 0);
+  }
+
+  #unfrozenMs(): number {
+    return (this.#frozenAt ?? this.#world.nowMs) - this.#frozenMs;
   }
 
   suspend(): void {
-    this.#suspendedAt ??= this.#world.nowMs;
+    this.#suspendedAt ??= this.#unfrozenMs();
   }
 
+  freeze(): void {
+    this.#frozenAt ??= this.#world.nowMs;
+  }
+
+  /** Ends a suspension or a freeze. */
   wake(): void {
+    this.#frozenMs += this.#world.nowMs - (this.#frozenAt ?? this.#world.nowMs);
+    this.#frozenAt = undefined;
     if (this.#suspendedAt === undefined) return;
-    this.#suspendedMs += this.#world.nowMs - this.#suspendedAt;
+    this.#suspendedMs += this.#unfrozenMs() - this.#suspendedAt;
     this.#suspendedAt = undefined;
   }
 }

@@ -41,6 +41,12 @@ export const SEED_RUN_FLAGS = {
     description: "Maximum pause between a client's steps.",
     shownDefault: FROM_SEED,
   },
+  reads: {
+    value: 'lease|quorum',
+    description:
+      "The nodes' `--reads`. With `lease`, the fault `frozen machine` causes stale reads.",
+    shownDefault: FROM_SEED,
+  },
   break: {
     value: 'rule',
     description: 'Break a protocol rule on purpose, such as `TXN-7`, to see the checks catch it.',

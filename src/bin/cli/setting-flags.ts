@@ -55,8 +55,9 @@ export const SETTING_FLAGS = {
   reads: {
     value: 'lease|quorum',
     description:
-      'With `quorum`, the node does not use leader leases, so no read or write depends on clock rates.',
-    shownDefault: DEFAULT_SETTINGS.reads,
+      'With `lease`, a leader answers reads without asking a majority. That is faster, but a paused virtual machine ' +
+      'can then return stale rows and sequence numbers.',
+    shownDefault: 'quorum',
   },
   retention: {
     value: 'seconds',
@@ -187,7 +188,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
   const historyMs = millisecondsOf(values, 'history', 0);
   const feedRetentionMs = millisecondsOf(values, 'feed-retention', 1);
   return {
-    ...(reads === undefined ? {} : { reads }),
+    ...(reads === undefined ? {} : { usesLeases: reads === 'lease' }),
     ...(raftBatch === undefined ? {} : { raftBatch }),
     ...(raftPipeline === undefined ? {} : { raftPipeline }),
     ...(groupCommit === undefined ? {} : { groupCommit }),

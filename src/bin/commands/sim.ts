@@ -31,6 +31,7 @@ import { SEED_RUN_FLAGS } from '../cli/seed-run-flags.ts';
 import { didYouMean } from '../../../base/similar-words.ts';
 import type { Fault } from '../../app/sim/fault-kinds.ts';
 import { FAULTS, LASTING_FAULTS } from '../../app/sim/fault-kinds.ts';
+import { settingsOf } from '../cli/setting-flags.ts';
 
 class UsageError extends QuorateError<'usage'> {
   override readonly name = 'UsageError';
@@ -88,7 +89,11 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
     values.think === undefined ? undefined : numberOf('think', values.think, 1, THINK_MAX_MS);
   const faults = faultsOf(values.faults);
   const reshapes = reshapesOf(values.reshapes);
-  const extras = { ...extrasOf(values.with), thresholds: thresholdsOf(values.thresholds) };
+  const extras = {
+    ...extrasOf(values.with),
+    thresholds: thresholdsOf(values.thresholds),
+    settings: settingsOf({ reads: values.reads }),
+  };
   const rule = values.break === undefined ? undefined : oneOf('rule', values.break, RULES);
   const makeWorkloads = await workloadsOf(values.workload);
   const write = replayWriter(values);

@@ -3,19 +3,20 @@ import { must } from '../../../base/assert.ts';
 import { nodeId } from '../../../base/ids.ts';
 import { unixMsOf } from '../../../base/timestamp.ts';
 import { LEFT } from '../reshaping.ts';
-import type { Scenarios, Stage } from './stage.ts';
+import type { Scenario, Scenarios, Stage } from './stage.ts';
 import { increment, onStage, read } from './stage.ts';
 
 /** Node 1 is stopped and partitioned while its successor increments row 1. It then runs the statements. */
-async function atDeposedLeader(
+export async function atDeposedLeader(
   stage: Stage,
-  how: 'paused' | 'suspended',
+  how: 'paused' | 'suspended' | 'frozen',
   ...texts: string[]
 ): Promise<string> {
   const reader = await stage.connect(1, read(1));
   const { process, clock } = stage.cluster.at(1);
   process?.pause();
   if (how === 'suspended') clock.suspend();
+  if (how === 'frozen') clock.freeze();
   stage.holdLinks([2, 3], [1]);
   await stage.untilNode1IsReplaced();
   stage.leap(2);
@@ -23,6 +24,10 @@ async function atDeposedLeader(
   clock.wake();
   process?.resume();
   return stage.finish(reader.send(...texts));
+}
+
+function withLeases(script: (stage: Stage) => Promise<unknown>): Scenario['play'] {
+  return onStage(script, 3, { usesLeases: true });
 }
 
 export const CLOCKS_AND_LEASES = {
@@ -66,16 +71,29 @@ export const CLOCKS_AND_LEASES = {
   },
   'CLOCK-5': {
     violation: 'a node that used to lead every range takes a stale snapshot',
-    play: onStage(async (stage) => {
+    play: withLeases(async (stage) => {
       await stage.leadEverything(1);
       return atDeposedLeader(stage, 'paused', 'BEGIN', read(1));
     }),
     intact: '1',
     broken: '0',
   },
+  'CLOCK-5 only range': {
+    violation: 'a write is ordered before a commit in another range that its client knew of',
+    play: onStage(async (stage) => {
+      const writer = await stage.connect(1);
+      stage.holdLinks([2, 3], [1]);
+      stage.leap(2);
+      await stage.sql(2, increment(101));
+      await stage.finish(writer.send(increment(1)));
+      return writer.run('SELECT id FROM t WHERE n = 1 ORDER BY row_revision');
+    }),
+    intact: '101 1',
+    broken: '1 101',
+  },
   'LEASE-8': {
     violation: 'a leader whose connections were reset serves a stale read',
-    play: onStage(async (stage) => {
+    play: withLeases(async (stage) => {
       const reader = await stage.connect(1, read(1));
       const writer = await stage.connect(2, read(1));
       // A split vote would outlast the lease.
@@ -113,7 +131,7 @@ export const CLOCKS_AND_LEASES = {
   },
   'LEASE-2': {
     violation: 'a leader serves a stale read after it has transferred its leadership',
-    play: onStage(async (stage) => {
+    play: withLeases(async (stage) => {
       const reader = await stage.connect(1);
       await stage.transferUnnoticed();
       await stage.sql(2, increment(1));
@@ -142,13 +160,13 @@ export const CLOCKS_AND_LEASES = {
   },
   'LEASE-4': {
     violation: 'a leader serves a stale read after its machine was suspended',
-    play: onStage((stage) => atDeposedLeader(stage, 'suspended', read(1))),
+    play: withLeases((stage) => atDeposedLeader(stage, 'suspended', read(1))),
     intact: '1',
     broken: '0',
   },
   'LEASE-5': {
     violation: 'a leader serves a stale read after its lease has expired',
-    play: onStage((stage) => atDeposedLeader(stage, 'paused', read(1))),
+    play: withLeases((stage) => atDeposedLeader(stage, 'paused', read(1))),
     intact: '1',
     broken: '0',
   },

@@ -69,17 +69,21 @@ export const ISOLATION = {
   },
   'TXN-5': {
     violation: 'two commits are ordered against what a reader has seen',
-    play: onStage(async (stage) => {
-      const reader = await stage.connect(1);
-      const writer = await stage.connect(1, 'BEGIN', increment(1));
-      stage.holdLinks([2, 3], [1]);
-      stage.leap(2);
-      await stage.sql(2, increment(101));
-      // This read follows the write of row 101, and precedes that of row 1.
-      await reader.run(read(1));
-      await stage.finish(writer.send('COMMIT'));
-      return reader.run('SELECT id FROM t WHERE n = 1 ORDER BY row_revision');
-    }),
+    play: onStage(
+      async (stage) => {
+        const reader = await stage.connect(1);
+        const writer = await stage.connect(1, 'BEGIN', increment(1));
+        stage.holdLinks([2, 3], [1]);
+        stage.leap(2);
+        await stage.sql(2, increment(101));
+        // This read follows the write of row 101, and precedes that of row 1.
+        await reader.run(read(1));
+        await stage.finish(writer.send('COMMIT'));
+        return reader.run('SELECT id FROM t WHERE n = 1 ORDER BY row_revision');
+      },
+      3,
+      { usesLeases: true },
+    ),
     intact: '101 1',
     broken: '1 101',
   },

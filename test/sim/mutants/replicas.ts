@@ -106,22 +106,26 @@ export const REPLICAS = {
   },
   'RANGE-1': {
     violation: 'a new leader writes below a snapshot, which then sees half of the transaction',
-    play: onStage(async (stage) => {
-      await stage.leadEverything(1);
-      const reader = await stage.connect(1, 'BEGIN');
-      stage.holdLinks([1], [2, 3]);
-      stage.leap(1);
-      const first = reader.send(read(1));
-      await stage.untilNode1IsReplaced();
-      await stage.sql(2, increment(1, 101));
-      const firstValue = await stage.finish(first);
-      // Until it has heard from a majority again, node 1 refuses reads at once.
-      await stage.world.run(1000);
-      // After a slow election, it has also refused the waiting read. The client then begins again.
-      const left =
-        firstValue === '58000' ? await reader.run('ROLLBACK', 'BEGIN', read(1)) : firstValue;
-      return [left, await reader.run(read(101))];
-    }),
+    play: onStage(
+      async (stage) => {
+        await stage.leadEverything(1);
+        const reader = await stage.connect(1, 'BEGIN');
+        stage.holdLinks([1], [2, 3]);
+        stage.leap(1);
+        const first = reader.send(read(1));
+        await stage.untilNode1IsReplaced();
+        await stage.sql(2, increment(1, 101));
+        const firstValue = await stage.finish(first);
+        // Until it has heard from a majority again, node 1 refuses reads at once.
+        await stage.world.run(1000);
+        // After a slow election, it has also refused the waiting read. The client then begins again.
+        const left =
+          firstValue === '58000' ? await reader.run('ROLLBACK', 'BEGIN', read(1)) : firstValue;
+        return [left, await reader.run(read(101))];
+      },
+      3,
+      { usesLeases: true },
+    ),
     intact: ['1', '1'],
     broken: ['0', '1'],
   },

@@ -241,6 +241,23 @@ export class Stage {
     return this.at.until(() => [SYSTEM, LEFT, RIGHT].every(isServed));
   }
 
+  /**
+   * Makes `successor` the leader of `LEFT` at once. The nodes in `minority`, which include its leader, get none of that
+   * range's Raft messages from the others.
+   */
+  async deposeUnnoticed(minority: readonly number[], successor: number): Promise<void> {
+    this.holdRaft(LEFT, ({ from, to }) => minority.includes(from) !== minority.includes(to));
+    const group = must(this.at.replica(successor, LEFT));
+    const { leader, term } = group.raft;
+    const order = { kind: 'timeoutNow', from: must(leader), to: nodeId(successor), term } as const;
+    group.wake();
+    group.raft.step(order);
+    group.replica.host.wake(group.rangeId);
+    await this.at.until(() => group.replica.leaderState?.isServing === true);
+    // This updates its router, which would send the next request to the old leader.
+    this.at.node(successor).kv.leaderOf(group.state.descriptor.start);
+  }
+
   /** Transfers `LEFT` from node 1 to node 2. Node 1 does not learn that the transfer has succeeded. */
   async transferUnnoticed(): Promise<void> {
     const { raft, rangeId } = must(this.at.replica(1, LEFT));

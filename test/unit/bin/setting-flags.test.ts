@@ -38,12 +38,12 @@ describe('settings flags', () => {
       'raft-batch': '16',
       'raft-pipeline': '4',
       retention: '60',
-      reads: 'quorum',
+      reads: 'lease',
       history: '0',
       'feed-retention': '90',
     };
     const [batch, pipeline] = [{ raftBatch: 16 }, { raftPipeline: 4 }];
-    const rest = { retentionMs: 60_000, historyMs: 0, feedRetentionMs: 90_000, reads: 'quorum' };
+    const rest = { retentionMs: 60_000, historyMs: 0, feedRetentionMs: 90_000, usesLeases: true };
     expect(settingsOf(some)).toEqual({ ...batch, ...pipeline, ...rest });
   });
 

@@ -25,8 +25,8 @@ export const minority: Scenario = {
   about: [
     'A network partition leaves the leader in the minority, and the leader does not know it yet. What do its ' +
       'clients see?',
-    'A leader holds a lease: for one second after each heartbeat, the followers do not vote for another node. ' +
-      'While the lease is valid, the leader can serve reads without contacting them.',
+    'A leader needs a majority for every write, and also for every read. Before it answers a read, a follower ' +
+      'must confirm that it is still the leader.',
     REAL,
   ],
   async play() {
@@ -50,11 +50,6 @@ export const minority: Scenario = {
     stage.narrate(
       `Ann updates the balance. Node 1 appends the write as entry ${lastIndex}, but cannot commit it without a ` +
         'majority, so she has to wait.',
-    );
-    await stage.until(() => stage.replica(1, FIRST).leaseMs === 0);
-    stage.narrate(
-      'The lease of node 1 has expired, so it can no longer serve reads locally. The other nodes do not vote ' +
-        'for a new leader before this point.',
     );
     await stage.until(() => stage.entry(2, FIRST, 'new leader') === 'committed');
     stage.narrate(

@@ -77,6 +77,7 @@ class Bench {
           this.wire.push(() => this.clocks.get(to)?.onAnswer(self, answer)),
         isPartitioned: () => this.isPartitioned,
         leadsEverything: () => this.leadsEverything,
+        confirmOnlyRange: () => false,
         isVotingMember: () => true,
       };
       this.hlcs.set(self, hlc);

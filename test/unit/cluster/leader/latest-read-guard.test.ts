@@ -15,7 +15,6 @@ const txn = (node: number, at: number): TxnId =>
 const rounds = (lastBegun: number, lastFinished: number): GuardClock => ({
   lastBegun,
   lastFinished,
-  gatherLocally: () => undefined,
 });
 
 /** The gateway has read `X` at its time 100, while round 7 was in flight. */
@@ -43,7 +42,9 @@ describe('a latest read', () => {
 
   it('is covered by a round that began after it', () => {
     const { guard } = afterRead();
-    expect([guard.tryCover(rounds(8, 7)), guard.tryCover(rounds(8, 8))]).toEqual([false, true]);
+    const isCovered = (clock: GuardClock): boolean =>
+      guard.tryCover({ host: { clock }, canGatherAlone: () => false });
+    expect([isCovered(rounds(8, 7)), isCovered(rounds(8, 8))]).toEqual([false, true]);
   });
 
   it('counts as a read of every key once too many are uncovered', () => {

@@ -11,22 +11,24 @@ import type {
 import type { RangeReply } from '../../../../cluster/protocol/replies.ts';
 import type { AttemptId, TxnId } from '../../../../base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
+import { KEY_MIN, key } from '../../../../base/span.ts';
 import type { Key } from '../../../../base/span.ts';
 import { TS_ZERO } from '../../../../base/timestamp.ts';
 import { thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { RowTxn } from '../../../../base/kv/row-programs.ts';
 import { ReplicaBench, txnNamed } from '../../../support/replica-bench.ts';
 
+/** The range is not the only one, whose leader would never gather. */
+const END = key('\xfe');
 const a = key('\x10\x01\x05a');
 const outside = key('\x10\x01\x04');
 const b = key('\x10\x01\x05b');
-const span = { start: KEY_MIN, end: KEY_MAX };
+const span = { start: KEY_MIN, end: END };
 let bench: ReplicaBench;
 let counter = 0;
 
 beforeEach(async () => {
-  bench = await ReplicaBench.open();
+  bench = await ReplicaBench.open(KEY_MIN, END);
   await bench.lead();
   // Raise the read ceiling with a read, so that lock requests do not have to wait for it.
   void bench.ask({ kind: 'get', keys: [a], ts: bench.hlc.read(), fences: [] });

@@ -20,6 +20,8 @@ import { tablePrefix } from '../../../../base/kv/keyspace.ts';
 import { commandKind } from '../../../../cluster/replica/command.ts';
 import { ReplicaBench, txnNamed } from '../../../support/replica-bench.ts';
 
+/** The range is not the only one, whose leader would never gather. */
+const END = key('\xfe');
 const a = key('\x10\x01\x05a');
 const b = key('\x10\x01\x05b');
 const value = (text: string): Uint8Array => Buffer.from(text);
@@ -27,7 +29,7 @@ let bench: ReplicaBench;
 let counter = 0;
 
 beforeEach(async () => {
-  bench = await ReplicaBench.open();
+  bench = await ReplicaBench.open(KEY_MIN, END);
   await bench.lead();
 });
 
@@ -53,7 +55,7 @@ function prepare(over: Partial<PrepareRequest>): Promise<RangeReply> {
     stagedParts: 0,
     anchor: a,
     participants: undefined,
-    span: { start: KEY_MIN, end: KEY_MAX },
+    span: { start: KEY_MIN, end: END },
     ...over,
   });
 }
@@ -93,10 +95,10 @@ describe('replica', () => {
     expect(await reading).toMatchObject({ kind: 'values', values: [value('x')] });
   });
 
-  it('TXN-3: a latest read needs the lease, a snapshot read does not', async () => {
+  it('TXN-3: a latest read needs a confirmation, a snapshot read does not', async () => {
     await write(a, 'one');
     bench.hasLease = false;
-    expect(await read(a)).toMatchObject({ kind: 'unavailable' });
+    expect(await read(a)).toMatchObject({ kind: 'notLeader' });
     const snapshot = read(a, bench.hlc.read());
     await bench.commit();
     expect(await snapshot).toMatchObject({ kind: 'values', values: [value('one')] });
@@ -168,7 +170,7 @@ describe('replica', () => {
     const writing = prepare({ writes: [{ key: a, value: value('a') }] });
     expect(await settled(writing)).toBeUndefined();
     const readTs = bench.hlc.read();
-    const span = { start: KEY_MIN, end: KEY_MAX };
+    const span = { start: KEY_MIN, end: END };
     const deciding = bench.ask({ kind: 'resolve', attemptId, anchor: a, span, commitTs: readTs });
     await bench.commit();
     expect(await deciding).toMatchObject({ kind: 'committed', ts: readTs });
@@ -178,7 +180,7 @@ describe('replica', () => {
   });
 
   describe('a commit decision', () => {
-    const span = { start: KEY_MIN, end: KEY_MAX };
+    const span = { start: KEY_MIN, end: END };
     const logged = (): unknown[] => bench.log.map(({ data }) => commandKind(data));
 
     async function decide({ isInFlight = false, isAbort = false } = {}): Promise<void> {
@@ -239,7 +241,7 @@ describe('replica', () => {
     expect(await write(a, 'three')).toMatchObject({ kind: 'committed' });
     const deleting = prepare({ writes: [{ key: a, value: null }] });
     expect(await settled(deleting)).toBeUndefined();
-    const span = { start: KEY_MIN, end: KEY_MAX };
+    const span = { start: KEY_MIN, end: END };
     const commitTs = bench.hlc.read();
     const deciding = bench.ask({ kind: 'resolve', attemptId, anchor: a, span, commitTs });
     await bench.commit();
@@ -255,7 +257,7 @@ describe('replica', () => {
 
   it('TXN-11: a vote without a prepare record persists an abort, which rejects a late prepare', async () => {
     const attemptId = newTxn();
-    const span = { start: KEY_MIN, end: KEY_MAX };
+    const span = { start: KEY_MIN, end: END };
     const voting = bench.ask({ kind: 'vote', attemptId, anchor: a, span });
     await bench.commit();
     expect(await voting).toMatchObject({ kind: 'vote', vote: 'aborted' });
@@ -326,7 +328,7 @@ describe('replica', () => {
     expect(got.kind === 'locked' && got.newestTs > readTs && got.hlc >= got.newestTs).toBe(true);
   });
 
-  it('TXN-6: without a lease, a log entry confirms that the locks are still held', async () => {
+  it('TXN-6: only a confirmed leader says that the locks are still held', async () => {
     const txnId = txnNamed('one');
     const asked = bench.ask({
       kind: 'lock',
@@ -348,10 +350,9 @@ describe('replica', () => {
     const grant = must(locked.kind === 'locked' ? locked.grant : undefined);
     expect(await bench.ask({ kind: 'checkGrant', txnId, grant })).toEqual({ kind: 'done' });
     bench.hasLease = false;
-    const checking = bench.ask({ kind: 'checkGrant', txnId, grant });
-    expect(await settled(checking)).toBeUndefined();
-    await bench.commit();
-    expect(await checking).toEqual({ kind: 'done' });
+    expect(await bench.ask({ kind: 'checkGrant', txnId, grant })).toMatchObject({
+      kind: 'notLeader',
+    });
   });
   it('TXN-6: a grant does not outlive its term', async () => {
     const grant = { rangeId: 1, generation: 0, term: 1, epoch: 1 };

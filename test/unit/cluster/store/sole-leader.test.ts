@@ -10,13 +10,13 @@ interface Range {
   readonly state: { readonly descriptor: Span };
   readonly replica: {
     readonly leaderState: LeaderState | undefined;
-    hasLease(leader: LeaderState): boolean;
+    isCertain(leader: LeaderState): boolean;
   };
 }
 
 function range(start: string, end: string, leader?: LeaderState, hasLease = true): Range {
   const descriptor = { start: key(start), end: key(end) };
-  return { state: { descriptor }, replica: { leaderState: leader, hasLease: () => hasLease } };
+  return { state: { descriptor }, replica: { leaderState: leader, isCertain: () => hasLease } };
 }
 
 const all = (...ranges: Range[]): ReadonlyMap<number, Range> => new Map(ranges.entries());

@@ -128,9 +128,7 @@ function entryAt(replica: ReplicaDetail | undefined, index: number): EntryDetail
 
 function describeTerm({ node, term, role, vote, leaseMs }: ReplicaDetail, isUp: boolean): string {
   if (!isUp) return `term ${term} · last known state`;
-  if (role === 'leader') {
-    return `term ${term} · ${leaseMs > 0 ? `lease ${formatMs(leaseMs)}` : 'no lease'}`;
-  }
+  if (role === 'leader') return `term ${term}${leaseMs > 0 ? ` · lease ${formatMs(leaseMs)}` : ''}`;
   if (vote === undefined) return `term ${term}`;
   return `term ${term} · voted for ${vote === node ? 'itself' : vote}`;
 }
