@@ -4,7 +4,7 @@ import { must } from '../../base/assert.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { damageFile } from './damage.ts';
 import type { Machines } from './machines.ts';
-import { killing, pausingWithReads } from './process-faults.ts';
+import { freezingWithReads, killing, pausingWithReads } from './process-faults.ts';
 import { pick } from './random-choice.ts';
 import type { UnnamedInjection } from './rounds.ts';
 import type { Stage } from './stage.ts';
@@ -13,6 +13,7 @@ export const LINK_FAULTS = ['minority cut off', 'pair cut', 'one-way cut', 'link
 export const FAULTS = [
   'leader killed',
   'leader stopped',
+  'leader frozen',
   'follower killed',
   ...LINK_FAULTS,
   'all killed',
@@ -54,6 +55,8 @@ export async function injectionsOf(fault: Fault, room: Room): Promise<UnnamedInj
       return [killed(leader)];
     case 'leader stopped':
       return [{ ...(await pausingWithReads(room, leader)), holdMs: HOLD_MS }];
+    case 'leader frozen':
+      return [{ ...(await freezingWithReads(room, leader)), holdMs: HOLD_MS }];
     case 'follower killed':
       return [killed(other)];
     case 'rolling restart':

@@ -6,6 +6,7 @@ import type { ClusterNode, Launch } from '../support/process-cluster.ts';
 import { FakeClock, findFakeTime } from './fake-clock.ts';
 import type { Fault } from './faults.ts';
 import { FaultyDisk, buildFaultyDisk } from './faulty-disk.ts';
+import { freezingEnvironment } from './process-faults.ts';
 import { SmallDisk } from './small-disk.ts';
 
 const SMALL_DISK_BYTES = 1 << 30;
@@ -28,7 +29,8 @@ export class Machines {
     this.#diskLibrary = needsDisks ? buildFaultyDisk(dir) : undefined;
   }
 
-  async prepare({ id, dir }: ClusterNode): Promise<Launch> {
+  async prepare(node: ClusterNode): Promise<Launch> {
+    const { id, dir } = node;
     if (this.#clockLibrary !== undefined)
       this.clocks.set(id, new FakeClock(this.#clockLibrary, `${dir}.clock`));
     if (this.#diskLibrary !== undefined)
@@ -39,6 +41,7 @@ export class Machines {
     const environment = {
       ...Object.fromEntries(parts.flatMap((part) => Object.entries(part))),
       LD_PRELOAD: parts.map(({ LD_PRELOAD }) => LD_PRELOAD).join(':'),
+      ...(this.#faults.includes('leader frozen') && freezingEnvironment(node)),
     };
     const isSmall = id === this.#lastNode && this.#faults.includes('full disk');
     const disk = isSmall ? await SmallDisk.mount(dir, SMALL_DISK_BYTES) : undefined;

@@ -77,8 +77,13 @@ class Chaos {
     const isEndurance = this.#options.scenario === 'endurance';
     const cluster = await ProcessCluster.start({
       nodes: this.#options.nodes,
-      flags: [...SHORT_HISTORY, ...(isEndurance ? backupFlags(this.#dir) : [])],
-      hasRelays: this.#chosenOf(LINK_FAULTS).length > 0,
+      flags: [
+        ...SHORT_HISTORY,
+        '--reads',
+        this.#options.reads,
+        ...(isEndurance ? backupFlags(this.#dir) : []),
+      ],
+      hasRelays: this.#chosenOf(LINK_FAULTS).length > 0 || faults.includes('leader frozen'),
       prepare: (node) => machines.prepare(node),
     });
     return this.#using(cluster, async (stage) => {

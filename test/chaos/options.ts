@@ -23,6 +23,8 @@ export interface Options {
   /** Each fault lasts only until its effects have been seen, and no time is judged. */
   readonly isShort: boolean;
   readonly hasPgbench: boolean;
+  /** The nodes' `--reads` in the scenarios `faults` and `endurance`. With `lease`, `leader frozen` causes stale reads. */
+  readonly reads: string;
   /** The pause of a list client between its transactions. */
   readonly thinkMs: number;
   /** Directory in which the history and the nodes' logs are kept. By default, a new temporary one. */
@@ -45,6 +47,7 @@ export function readOptions(): Options {
       faults: { type: 'string' },
       short: { type: 'boolean', default: false },
       pgbench: { type: 'string', default: 'auto' },
+      reads: { type: 'string', default: 'quorum' },
       think: { type: 'string' },
       dir: { type: 'string' },
     },
@@ -86,6 +89,7 @@ export function readOptions(): Options {
     scenario,
     faults,
     nodes,
+    reads: values.reads,
     isShort: values.short,
     minutes: numberOf('minutes', values.short ? 0 : minutes, 0, 10_000),
     seed: numberOf('seed', 1, 1, 0xffffffff),

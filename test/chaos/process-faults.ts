@@ -1,8 +1,14 @@
 /** The faults that end or pause a node's process. */
-import type { ProcessCluster } from '../support/process-cluster.ts';
+import fs from 'node:fs';
+import path from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { ClusterNode, ProcessCluster } from '../support/process-cluster.ts';
 import { HOLD_MS } from './network-faults.ts';
 import type { UnnamedInjection } from './rounds.ts';
 import type { Stage } from './stage.ts';
+
+/** A frozen node gets no packets for this long after it has resumed. It is more than a lease. */
+const DEAF_MS = 1000;
 
 /** Ends a node's process. The fault is over when `restart` has spawned the next one. */
 export function killing(
@@ -44,4 +50,38 @@ export async function pausingWithReads(
     void clients.probe(id);
   };
   return { ...fault, begin };
+}
+
+export function freezingEnvironment({ dir }: ClusterNode): Record<string, string> {
+  const script = JSON.stringify(path.join(import.meta.dirname, 'freeze.cjs'));
+  return { NODE_OPTIONS: `--require ${script}`, FREEZE_FILE: `${dir}.frozen` };
+}
+
+/** Like `pausingWithReads`, but the node's clocks stand still, and its peers' packets are lost. A lease is then unsafe. */
+export async function freezingWithReads(
+  { cluster, clients }: Stage,
+  id: number,
+): Promise<UnnamedInjection> {
+  const { FREEZE_FILE: file = '' } = freezingEnvironment(cluster.node(id));
+  await clients.openProbes(id);
+  return {
+    words: `node ${id} frozen`,
+    kind: 'pause',
+    lost: [id],
+    holdMs: HOLD_MS,
+    begin() {
+      fs.writeFileSync(file, '');
+      cluster.signal(id, 'SIGUSR2');
+      for (const peer of cluster.nodes.filter((node) => node.id !== id)) {
+        cluster.relays.cut(id, peer.id);
+        cluster.relays.cut(peer.id, id);
+      }
+      void clients.probe(id);
+    },
+    async end() {
+      fs.rmSync(file);
+      await pause(DEAF_MS);
+      cluster.relays.heal();
+    },
+  };
 }
