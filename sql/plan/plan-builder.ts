@@ -357,7 +357,7 @@ export class PlanBuilder {
       case 'lock':
         return this.#lock(rel, needs);
       case 'with':
-        return buildWith(this, rel, (input) => this.buildFor(input, needs));
+        return buildWith(this, rel, needs.goal, (input) => this.buildFor(input, needs));
       case 'shared':
         return buildShared(this, rel, needs.order);
       case 'recursion':
@@ -543,7 +543,10 @@ export class PlanBuilder {
       expr.kind === 'column' ? env.slotOf(expr.id) : undefined,
     );
     const isPure = !items.some(({ expr }) => isVolatile(expr));
-    const isOneByOne = items.some(({ expr }) => this.#seesInserted(expr));
+    const seesInserted = items.some(({ expr }) => this.#seesInserted(expr));
+    // A consumer with a goal may stop at any row, and later rows must have no effect.
+    const isOneByOne = seesInserted || (goal !== undefined && exprs.some(hasSideEffects));
+    const certain = !seesInserted && goal?.isReadInFull === true ? goal : undefined;
     return {
       ...facts,
       title: 'Project',
@@ -561,7 +564,7 @@ export class PlanBuilder {
         const gradual =
           waits && goal !== undefined ? new SlowStartOperator(rows, goal.at(frame)) : rows;
         const paced = isOneByOne
-          ? new OneByOneOperator(rows)
+          ? new OneByOneOperator(rows, certain?.at(frame))
           : preparing(gradual, subqueries, frame);
         const ahead = subqueryRunahead(correlated, frame);
         return new ProjectOperator(paced, expressions, when, frame.execution, ahead);

@@ -21,6 +21,8 @@ export interface RowGoal {
   readonly at: (frame: Frame) => number;
   /** True if the consumer never reads more rows than `at` returns. */
   readonly isExact: boolean;
+  /** True if the consumer never reads fewer rows either, provided that they exist. */
+  readonly isReadInFull?: boolean;
   /** Returns how many of those rows an OFFSET discards. */
   readonly offsetAt?: (frame: Frame) => number;
   /** The estimate of `offsetAt`. Set only if nothing can observe whether the discarded rows are computed. */
@@ -70,7 +72,7 @@ export function goalOfLimit(
   const isExact = rel.ties === undefined;
   const maySkip = isExact && rel.offset !== undefined && canRepeat(rel) && !mayBeObservedRel(rel);
   const skipped = maySkip && isRewriteOn('offset in scan') ? skippedRows(rel) : undefined;
-  return { rows, at, isExact, offsetAt, skipped };
+  return { rows, at, isExact, isReadInFull: above === undefined, offsetAt, skipped };
 }
 
 /** Returns the goal for the input of a node that is expected to pass on `fraction` of its rows. */

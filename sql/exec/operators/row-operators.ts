@@ -278,20 +278,26 @@ export class SlowStartOperator implements Operator {
   }
 }
 
-/** Returns its input in batches of one row, so that the operators above process no more rows than are requested. */
+/**
+ * Returns its input in batches of one row, so that the operators above process no more rows than are requested. The
+ * first `certainRows` are known to be needed, and come in larger batches.
+ */
 export class OneByOneOperator implements Operator {
   readonly #input: Operator;
+  #certainRows: number;
   /** The remaining rows of the input batch, in reverse order. */
   #pending: Batch = [];
 
-  constructor(input: Operator) {
+  constructor(input: Operator, certainRows = 0) {
     this.#input = input;
+    this.#certainRows = certainRows;
   }
 
   *next(): Steps<Batch | undefined> {
     if (this.#pending.length === 0) this.#pending = (yield* this.#input.next())?.reverse() ?? [];
-    const row = this.#pending.pop();
-    return row === undefined ? undefined : [row];
+    const batch = this.#pending.splice(-Math.max(1, this.#certainRows)).reverse();
+    this.#certainRows -= batch.length;
+    return batch.length === 0 ? undefined : batch;
   }
 
   close(): void {

@@ -13,6 +13,9 @@ import { KeyedRows } from '../../exec/operators/keyed-rows.ts';
 import { ProjectOperator } from '../../exec/operators/row-operators.ts';
 import { SharedRows } from '../../exec/operators/shared-rows.ts';
 import type { RequestedOrder } from '../../optimize/access-path.ts';
+import { rowsOf } from '../../optimize/cardinality.ts';
+import { partlyReadWithEffects } from '../../optimize/order/side-effects.ts';
+import { FIRST_ROW, type RowGoal } from '../row-goal.ts';
 import { hasSharedOrder } from '../../optimize/order/sort-orders.ts';
 import type { Subplan } from './build-subquery.ts';
 import { RowKeySet } from '../../exec/spill/row-key-set.ts';
@@ -39,17 +42,19 @@ export interface SharedPlan extends Subplan {
 
 interface Builder {
   readonly found: { readonly shared: Map<number, SharedPlan> };
-  subplan(rel: Rel, columns: ReadonlySet<ColumnId>): Subplan;
+  subplan(rel: Rel, columns: ReadonlySet<ColumnId>, goal?: RowGoal): Subplan;
   env(columns: readonly ColumnId[]): RowEnv;
 }
 
 export function buildWith(
   builder: Builder,
   rel: WithRel,
+  goal: RowGoal | undefined,
   build: (input: Rel) => PlanNode,
 ): PlanNode {
+  const paced = partlyReadWithEffects(rel, goal !== undefined);
   const plans = rel.queries.map((query) => {
-    const plan = sharedPlan(builder, query);
+    const plan = sharedPlan(builder, query, paced.includes(query));
     builder.found.shared.set(query.id, plan);
     return plan;
   });
@@ -74,9 +79,11 @@ export function isVarying(rel: Rel, { shared }: Builder['found']): boolean {
   });
 }
 
-function sharedPlan(builder: Builder, query: SharedQuery): SharedPlan {
+/** A query that `isPaced` is planned for all its rows, but computes them only as they are read. */
+function sharedPlan(builder: Builder, query: SharedQuery, isPaced: boolean): SharedPlan {
   const { name, rel, columns } = query;
-  const plan = builder.subplan(rel, new Set(columns.map((column) => column.id)));
+  const goal = isPaced ? { ...FIRST_ROW, rows: Math.max(1, rowsOf(rel)) } : undefined;
+  const plan = builder.subplan(rel, new Set(columns.map((column) => column.id)), goal);
   return {
     ...plan,
     name,
