@@ -163,6 +163,7 @@ export class Search implements JoinContext {
   }
 
   #project(rel: ProjectRel, keys: Keys, { columns, goal }: PlanRequest): Costed | undefined {
+    if (keys.length > 0 && !hasOwnOrder(rel.input) && projectsSideEffects(rel)) return undefined;
     const below = keys.length === 0 ? keys : orderBelow(rel, { keys, limit: undefined })?.keys;
     const used = rel.items
       .filter(({ column, expr }) => columns.has(column.id) || isVolatile(expr))
