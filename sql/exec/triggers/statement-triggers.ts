@@ -12,6 +12,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { tablesOf, membersById } from '../../catalog/partitions/inheritance-tree.ts';
 import { generatedFrom } from '../../catalog/tables/generated.ts';
+import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { recordOf } from '../../catalog/types/row-types.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
@@ -278,17 +279,19 @@ export function concernsTriggers(change: TableChange): boolean {
 
 /** Whether the trigger listens to this event of the change. It may still be disabled. */
 export function isCausedBy(
-  { events, columns }: TriggerDescriptor,
+  { events, columns, routine, args }: TriggerDescriptor,
   table: TableDescriptor,
   event: TriggerEvent,
   change: TableChange,
 ): boolean {
   if (!events.includes(event)) return false;
-  return (
-    event !== 'update' ||
-    columns.length === 0 ||
-    columns.some((name) => isAssigned(table, name, change))
-  );
+  if (event !== 'update') return true;
+  const isSet = (name: string): boolean => isAssigned(table, name, change);
+  if (columns.length > 0 && !columns.some(isSet)) return false;
+  const inputs = typeof routine === 'string' && TRIGGER_FUNCTIONS.get(routine)?.inputsOf?.(args);
+  if (!inputs || inputs.length === 0) return true;
+  // The function must run to report a missing column.
+  return inputs.some((name) => isSet(name) || !table.columns.some((each) => each.name === name));
 }
 
 /**

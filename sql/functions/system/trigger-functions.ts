@@ -23,6 +23,8 @@ export interface TriggerFunction {
   readonly oid: number;
   /** Returns the row to write, or undefined to skip the operation for this row. */
   run(call: TriggerCall, ctx: CatalogContext): Row | undefined;
+  /** Returns the columns of which an update must assign one for the function to have an effect. */
+  inputsOf?(args: readonly string[]): readonly string[];
 }
 
 function suppressRedundant(call: TriggerCall): Row | undefined {
@@ -50,8 +52,16 @@ function updateVector(isByColumn: boolean): TriggerFunction['run'] {
   };
 }
 
-export const TRIGGER_FUNCTIONS: ReadonlyMap<string, TriggerFunction> = new Map([
+const textColumnsOf = (args: readonly string[]): readonly string[] => args.slice(2);
+
+export const TRIGGER_FUNCTIONS: ReadonlyMap<string, TriggerFunction> = new Map<
+  string,
+  TriggerFunction
+>([
   ['suppress_redundant_updates_trigger', { oid: 1291, run: suppressRedundant }],
-  ['tsvector_update_trigger', { oid: 3752, run: updateVector(false) }],
-  ['tsvector_update_trigger_column', { oid: 3753, run: updateVector(true) }],
+  ['tsvector_update_trigger', { oid: 3752, run: updateVector(false), inputsOf: textColumnsOf }],
+  [
+    'tsvector_update_trigger_column',
+    { oid: 3753, run: updateVector(true), inputsOf: textColumnsOf },
+  ],
 ]);
