@@ -85,20 +85,21 @@ interface KeyRequest {
 }
 
 /**
- * Derives a key from a password. An expensive derivation yields to the event loop, and its result is cached for the
- * statement. Messages that the statement encrypts with that key then share the same salt.
+ * Derives a key from a password. An expensive derivation yields to the event loop, after which the expression is
+ * evaluated again. A random salt must then stay the same, because the result is cached by it.
  */
 export function deriveKey(
   wanted: KeyRequest,
   ctx: RandomContext & WaitContext,
 ): { salt: Buffer; key: Buffer } {
-  const { password, recipe, keyBytes, salt } = wanted;
+  const { password, recipe, keyBytes } = wanted;
   const saltBytes = recipe.mode === 0 ? 0 : SALT_BYTES;
-  const work = (): Stepwise<string> => hashed(wanted, salt ?? ctx.randomBytes(saltBytes));
+  const salt = wanted.salt ?? ctx.sameRandomBytes(SALT_BYTES).subarray(0, saltBytes);
+  const work = (): Stepwise<string> => hashed(wanted, salt);
   let found: string;
   if (recipe.mode === 3 && countOf(recipe.coded) > STEP_BYTES.value) {
-    const name = Buffer.concat([encodeS2k(recipe, salt ?? Buffer.of()), password]);
-    found = ctx.inSteps(`key ${keyBytes} ${salt?.length} ${name.toString('hex')}`, work);
+    const name = Buffer.concat([encodeS2k(recipe, salt), password]);
+    found = ctx.inSteps(`key ${keyBytes} ${name.toString('hex')}`, work);
   } else found = atOnce(work());
   const bytes = Buffer.from(found, 'hex');
   return {

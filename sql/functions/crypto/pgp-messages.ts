@@ -71,7 +71,7 @@ export function encryptMessage(
 
 /** Returns the smallest coded S2K count that stands for at least `count` bytes, or a random one if `count` is 0. */
 function codedCount(count: number, ctx: PgpContext): number {
-  if (count === 0) return FIRST_CODED + ((ctx.randomBytes(1)[0] ?? 0) & 31);
+  if (count === 0) return FIRST_CODED + ((ctx.sameRandomBytes(1)[0] ?? 0) & 31);
   let coded = 0;
   while (countOf(coded) < count) coded++;
   return coded;
