@@ -314,9 +314,9 @@ CREATE COLLATION pg_temp.c FROM "C";
 CREATE TEMP SEQUENCE q;
 ALTER TABLE t ALTER n SET DEFAULT nextval('q');
 
--- A `SECURITY DEFINER` SQL-standard body that names a temporary table
+-- A permanent SQL-standard body that names a temporary table
 CREATE TEMP TABLE u (n int);
-CREATE FUNCTION g() RETURNS int SECURITY DEFINER RETURN (SELECT n FROM u);
+CREATE FUNCTION g() RETURNS int RETURN (SELECT n FROM u);
 
 -- # Types
 

@@ -12,7 +12,6 @@ import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts'
 import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
 import type { CatalogNames } from '../../catalog/catalog-names.ts';
-import { parseKeyName } from '../../catalog/namespaces.ts';
 import {
   type ResolvedBody,
   type RoutineDescriptor,
@@ -29,7 +28,6 @@ import {
   isTriggerFunction,
   routineSignature,
 } from '../../catalog/routines/routines.ts';
-import { TEMPORARY_SCHEMA, isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -140,14 +138,7 @@ export function* resolveStandardBody(
   if (routine.standardPath === undefined || inputTypes(routine).some(isPolymorphic))
     return undefined;
   const { expressions } = editor.ports;
-  const body = yield* withNamesInTxn(editor, (names) => expressions.standardBody(routine, names));
-  if (routine.schema === TEMPORARY_SCHEMA || routine.isSecurityDefiner) return body;
-  // A permanent routine cannot depend on a temporary relation, so `pg_temp.t` refers to the calling session's table.
-  // A SECURITY DEFINER routine must not use its caller's table. It has kept the dependency above, and is rejected.
-  const uses = body.uses.filter(
-    (use) => !isTemporaryId(use.relationId) || parseKeyName(use.name).namespace !== 'relation',
-  );
-  return { ...body, uses };
+  return yield* withNamesInTxn(editor, (names) => expressions.standardBody(routine, names));
 }
 
 function bodyOf(
