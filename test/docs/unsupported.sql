@@ -310,6 +310,13 @@ CREATE TYPE pg_temp.e AS ENUM ('a');
 -- Temporary collations
 CREATE COLLATION pg_temp.c FROM "C";
 
+-- A temporary relation with the name of a system relation
+CREATE TEMP TABLE pg_settings AS SELECT * FROM pg_settings;
+
+-- Renaming a temporary relation to such a name
+CREATE TEMP VIEW w AS SELECT 1;
+ALTER VIEW w RENAME TO pg_class;
+
 -- A permanent object that depends on a temporary one
 CREATE TEMP SEQUENCE q;
 ALTER TABLE t ALTER n SET DEFAULT nextval('q');

@@ -1,12 +1,14 @@
 /** Checks that no permanent object depends on a temporary one. The checks run when the catalog is written. */
 import { notSupported } from '../../errors/sql-error.ts';
 import type { Descriptor } from '../descriptors.ts';
+import { systemRelation } from '../system/system-table.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from './temporary-ids.ts';
 
 export function checkTemporarySchema(descriptor: Descriptor): void {
   if (isTemporary(descriptor)) {
     if (descriptor.schema !== TEMPORARY_SCHEMA)
       rejectTemporarySchemaMove(TEMPORARY_SCHEMA, descriptor.schema);
+    rejectSystemName(descriptor);
     return;
   }
   if (descriptor.schema === TEMPORARY_SCHEMA) {
@@ -15,6 +17,16 @@ export function checkTemporarySchema(descriptor: Descriptor): void {
       'Tables, views, sequences and routines can be temporary.',
     );
   }
+}
+
+/** Lookups try `pg_catalog` before the temporary schema, so the unqualified name would mean the system relation. */
+function rejectSystemName({ kind, name }: Descriptor): void {
+  if (kind === 'routine' || !name.startsWith('pg_')) return;
+  if (systemRelation('pg_catalog', name, 18) === undefined) return;
+  throw notSupported(
+    `a temporary ${kind} cannot have the name of system relation "${name}"`,
+    'Choose another name.',
+  );
 }
 
 export function rejectTemporaryDependency(id: number, neededId: number): void {

@@ -165,17 +165,18 @@ it('sees the search path, the temporary tables and the open transaction of the s
 });
 
 it.each([
-  ['\\dt', /^pg_temp_1\|pg_class\|table\|.*\npublic\|item\|.*\n$/],
-  ['\\d', /^pg_temp_1\|pg_class\|/],
-  ['\\di', /^pg_temp_1\|pg_index\|index\|postgres\|pg_class\n/],
-  ['\\dv', /^pg_temp_1\|pg_roles\|view\|/],
-  ['\\ds', /^pg_temp_1\|pg_namespace\|sequence\|/],
+  ['\\dt', /^own\|pg_class\|table\|.*\npublic\|item\|.*\n$/],
+  ['\\d', /^own\|pg_class\|/],
+  ['\\di', /^own\|pg_index\|index\|postgres\|pg_class\n/],
+  ['\\dv', /^own\|pg_roles\|view\|/],
+  ['\\ds', /^own\|pg_namespace\|sequence\|/],
   ['\\d pg_class', /^mine\|integer\|/m],
   ['\\du', /^ann\|/],
-  ['\\dn', /^public\|/],
-])('%s works with temporary relations that are named like catalogs', async (command, rows) => {
-  const create = `CREATE TEMP TABLE pg_class (mine int); CREATE INDEX pg_index ON pg_temp.pg_class (mine);
-    CREATE TEMP VIEW pg_roles AS SELECT 1 AS n; CREATE TEMP SEQUENCE pg_namespace`;
+  ['\\dn', /^public\|/m],
+])('%s works with relations that hide catalogs', async (command, rows) => {
+  const create = `BEGIN; CREATE SCHEMA own; SET search_path = own, pg_catalog, public;
+    CREATE TABLE pg_class (mine int); CREATE INDEX pg_index ON own.pg_class (mine);
+    CREATE VIEW pg_roles AS SELECT 1 AS n; CREATE SEQUENCE pg_namespace`;
   const stdout = expect.stringMatching(rows);
   expect(await sql('-qAt', create, command)).toEqual({ code: 0, stdout, stderr: '' });
 });
