@@ -7,37 +7,26 @@ import {
   builtinLocale,
   isCodePointLocale,
   isLibcLocale,
-  systemCollations,
   customRulesError,
 } from '../../catalog/types/collations.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { requireSortKeys, isSameBehavior } from '../../types/text/collation.ts';
 import { storedIn } from './contents.ts';
+import { libcNameOf } from './foreign-locales.ts';
 import type { DatabaseOptions } from './options.ts';
 import { defaultCollationOf, INITIAL_LOCALE } from '../../catalog/roles/database-locale.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-
-/**
- * Names that other systems accept, such as `English_United States.1252` on Windows, `UTF-8` on macOS, and `tl_PH` in glibc.
- * They only cause a warning, because dumps and setup scripts name them. So do unusual spellings of a known language.
- */
-const FOREIGN_LOCALE = /^([A-Z][a-z]|(UTF|utf)-?8$|ucs_basic$|(iw|oc|tl)_)/;
 
 export function* localeOfCopy(
   editor: SchemaEditor,
   options: DatabaseOptions,
   template: Database,
 ): Steps<DatabaseLocale | undefined> {
-  const locale = chosenLocale(editor, options, template.locale);
+  const locale = chosenLocale(options, template.locale);
   const nameOf = ({ name, collate } = INITIAL_LOCALE): string => name ?? collate;
   if (yield* fitsContents(editor, template, locale)) return locale;
   const hint = 'Use the same collation as in the template database, or use template0 as template.';
-  // An earlier release has ignored the locale with which such a template was created.
-  if (template.locale === undefined) {
-    warnIgnored(editor, nameOf(locale), hint);
-    return undefined;
-  }
   throw new SqlError(
     SQLSTATE.INVALID_PARAMETER_VALUE,
     `new collation (${nameOf(locale)}) is incompatible with the collation of the template database (${nameOf(template.locale)})`,
@@ -50,7 +39,7 @@ export function* alteredLocale(
   options: DatabaseOptions,
   database: Database,
 ): Steps<DatabaseLocale | undefined> {
-  const locale = chosenLocale(editor, options, database.locale);
+  const locale = chosenLocale(options, database.locale);
   if (yield* fitsContents(editor, database, locale)) return locale;
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
@@ -74,17 +63,7 @@ function* fitsContents(
   );
 }
 
-function isForeignLocale(name: string): boolean {
-  const language = /^([a-z]{2,3})(_[a-z]{2})?($|[-.@])/.exec(name.toLowerCase())?.[1];
-  return FOREIGN_LOCALE.test(name) || systemCollations().has(`${language}-x-icu`);
-}
-
-function warnIgnored({ ports }: SchemaEditor, name: string, hint: string): void {
-  ports.warn(SQLSTATE.WARNING, `locale "${name}" is ignored`, hint);
-}
-
 function chosenLocale(
-  editor: SchemaEditor,
   options: DatabaseOptions,
   before: DatabaseLocale | undefined,
 ): DatabaseLocale | undefined {
@@ -107,10 +86,9 @@ function chosenLocale(
     if (value === undefined || isLibcLocale(value)) return value;
     // With another provider, LOCALE may be a name that only that provider knows.
     if (value === '' || (provider !== 'libc' && value === all)) return undefined;
-    if (!isForeignLocale(value))
-      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `invalid locale name: "${value}"`);
-    warnIgnored(editor, value, `Give ${option.toUpperCase()} a name such as "en_US.UTF-8".`);
-    return undefined;
+    const known = libcNameOf(value);
+    if (known !== undefined) return known;
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `invalid locale name: "${value}"`);
   });
   let name: string | undefined;
   if (provider !== 'libc') {
