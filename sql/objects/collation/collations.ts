@@ -16,7 +16,8 @@ import type {
   StorageParameter,
 } from '../../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
-import { checkLocale, definitionOfCollation } from '../../types/text/collation.ts';
+import { TEXT } from '../../types/sql-type.ts';
+import { checkLocale, definitionOfCollation, isSameBehavior } from '../../types/text/collation.ts';
 import { findCollation } from './find-collation.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -24,6 +25,7 @@ import { writtenName } from '../../ddl/names/schema-names.ts';
 import type { CollationDefinition } from '../../types/text/collation.ts';
 import {
   systemCollations,
+  collationFor,
   customRulesError,
   builtinLocale,
   isLibcLocale,
@@ -51,24 +53,31 @@ export function* createCollation(editor: SchemaEditor, statement: CreateCollatio
     editor.ports.notice('42710', `${message}, skipping`);
     return;
   }
+  requireNotHidden(name, definition);
   const id = yield* editor.newObjectId();
   yield* editor.takeName(schema, keyName('collation', name), { kind: 'collation', id });
   const { owner } = yield* ownedByUser(editor, 'T', undefined);
   const owned = owner === undefined ? {} : { owner };
   yield* editor.write({ kind: 'collation', id, schema, name, version: 1, ...definition, ...owned });
-  warnIfHidden(editor, name);
 }
 
 /**
  * Views, checks and index expressions store `COLLATE c` or `COLLATE public.c` as text, where it means the built-in
- * collation. Letting a user-defined one take that name would change their results, and the keys of their indexes.
+ * collation. Letting a user-defined one take that name would change their results, and the keys of their indexes. So
+ * only a collation with the same rules may have the name, as a copy in a dump does.
  */
-function warnIfHidden(editor: SchemaEditor, name: string): void {
+function requireNotHidden(name: string, definition: CollationDefinition): void {
   if (!isReservedCollation(name)) return;
-  editor.ports.warn(
-    SQLSTATE.WARNING,
-    `collation "${name}" is hidden by a built-in collation`,
-    'COLLATE selects the built-in one, even with a schema name. Choose another name with ALTER COLLATION ... RENAME TO.',
+  const builtIn = collationFor(name, TEXT);
+  // The rules of "default" depend on the database.
+  const isSame =
+    name !== 'default' &&
+    isSameBehavior(definition, builtIn) &&
+    definition.isNondeterministic !== true;
+  if (isSame) return;
+  throw notSupported(
+    `collation "${name}" would be hidden by a built-in collation with other rules`,
+    'Choose another name.',
   );
 }
 
@@ -163,9 +172,9 @@ export function* alterCollation(
 ): Steps<void> {
   const before = yield* requireCollation(editor, name);
   yield* editor.requireOwner(before);
+  if (change.kind === 'rename') requireNotHidden(change.name.name, before);
   if (change.kind === 'refresh version') editor.ports.notice('00000', 'version has not changed');
   else yield* alterObject(editor, before, change);
-  if (change.kind === 'rename') warnIfHidden(editor, change.name.name);
 }
 
 export function* collationToDrop(
