@@ -6,7 +6,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { PublishedOperation, Publishing } from '../../catalog/publications.ts';
 import { isPublishable } from '../../catalog/publications.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { notSupported, SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Descriptors } from '../../feed/followed-tables.ts';
 import type { LogicalMessage } from '../../functions/session-hooks.ts';
@@ -126,4 +126,12 @@ export class OptionReader<Name extends string> {
       { hint },
     );
   }
+}
+
+/** A stream cannot tell the changes that a subscription has applied from local ones. */
+export function originFilterError(option: string): SqlError {
+  return notSupported(
+    `option "${option}" is not supported, because changes have no origin`,
+    'Omit the option. Do not replicate a table in both directions.',
+  );
 }

@@ -9,7 +9,13 @@ import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import { LSN_OFFSET, xidOf } from '../../catalog/replication/lsn.ts';
-import { OptionReader, publishWhole, type Plugin, type PluginHost } from './plugin.ts';
+import {
+  OptionReader,
+  originFilterError,
+  publishWhole,
+  type Plugin,
+  type PluginHost,
+} from './plugin.ts';
 import { perRelation, type Relation, type RelationChange } from './relation.ts';
 import {
   isUnquotedNumber,
@@ -18,14 +24,8 @@ import {
   type ValuePrinter,
 } from './value-printer.ts';
 
-/** These options change nothing, because Quorate has no empty transactions, origins or uncommitted changes to show. */
-const IGNORED = [
-  'skip-empty-xacts',
-  'only-local',
-  'include-rewrites',
-  'stream-changes',
-  'force-binary',
-] as const;
+/** These options change nothing, because Quorate has no empty transactions or uncommitted changes to show. */
+const IGNORED = ['skip-empty-xacts', 'include-rewrites', 'stream-changes', 'force-binary'] as const;
 
 export class TestDecoding implements Plugin {
   readonly publicationNames = [];
@@ -44,10 +44,11 @@ export class TestDecoding implements Plugin {
 
   constructor(host: PluginHost) {
     this.#host = host;
-    const names = ['include-xids', 'include-timestamp', ...IGNORED] as const;
+    const names = ['include-xids', 'include-timestamp', 'only-local', ...IGNORED] as const;
     const options = new OptionReader('test_decoding', host.options, names);
     this.#includesXids = options.flag('include-xids', true);
     this.#includesTime = options.flag('include-timestamp');
+    if (options.flag('only-local')) throw originFilterError('only-local');
     for (const name of IGNORED) options.flag(name);
   }
 

@@ -1,7 +1,7 @@
 /** The options of the `wal2json` plugin. Their names and defaults are those of wal2json 2.6. */
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { PUBLISHED_OPERATIONS, type PublishedOperation } from '../../../catalog/publications.ts';
-import { OptionReader } from '../plugin.ts';
+import { OptionReader, originFilterError } from '../plugin.ts';
 import type { PluginOptions } from '../stream-api.ts';
 
 const FLAG_DEFAULTS = {
@@ -34,9 +34,7 @@ const LISTS = [
   'add-msg-prefixes',
   'filter-msg-prefixes',
 ] as const;
-/** Quorate has no origins, so this option has nothing to filter. */
-const IGNORED = ['filter-origins'] as const;
-const NAMES = ['format-version', ...FLAGS, ...LISTS, ...IGNORED] as const;
+const NAMES = ['format-version', ...FLAGS, ...LISTS, 'filter-origins'] as const;
 
 type Reader = OptionReader<(typeof NAMES)[number]>;
 
@@ -54,6 +52,7 @@ export function readOptions(given: PluginOptions): Wal2jsonOptions {
   const options: Reader = new OptionReader('wal2json', given, NAMES);
   const version = Number(options.text('format-version') ?? 1);
   if (version !== 1 && version !== 2) throw options.invalid('format-version', 'Use 1 or 2.');
+  if (options.text('filter-origins')?.trim()) throw originFilterError('filter-origins');
   const flags = Object.fromEntries(
     FLAGS.map((name) => [name, options.flag(name, FLAG_DEFAULTS[name])]),
   ) as Wal2jsonFlags;

@@ -460,6 +460,7 @@ describe('bad options', () => {
     ['wal2json', { 'format-version': '3' }, '22023'],
     ['wal2json', { 'add-tables': 'a.b,c' }, '22023'],
     ['wal2json', { actions: 'merge' }, '22023'],
+    ['wal2json', { 'filter-origins': '1' }, '0A000'],
     ['test_decoding', { 'include-xids': 'perhaps' }, '22023'],
     ['test_decoding', { unknown: undefined }, '22023'],
   ] as const)('%s %j fails with %s', async (plugin, options, sqlState) => {
