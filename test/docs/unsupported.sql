@@ -115,6 +115,12 @@ SET transform_null_equals = on;
 -- `array_nulls`
 SET array_nulls = off;
 
+-- `xmloption = document`
+SET xmloption = document;
+
+-- `xmlbinary = hex`
+SET xmlbinary = hex;
+
 -- `exit_on_error`
 SET exit_on_error = on;
 

@@ -3,6 +3,7 @@
  * PostgreSQL, but almost all have no effect here (`check_function_bodies` is an exception). A non-default value is
  * rejected if it would change query results.
  */
+import { notSupported } from '../../errors/sql-error.ts';
 import type { BaseUnit, SettingDefinition } from './setting-kinds.ts';
 import {
   bool,
@@ -165,8 +166,6 @@ const ENUMERATED: readonly (readonly [name: string, value: string, values: reado
   ['synchronous_commit', 'on', ['local', 'remote_write', 'remote_apply', 'on', 'off']],
   ['track_functions', 'none', ['none', 'pl', 'all']],
   ['wal_compression', 'off', ['pglz', 'lz4', 'zstd', 'on', 'off']],
-  ['xmlbinary', 'base64', ['base64', 'hex']],
-  ['xmloption', 'content', ['content', 'document']],
 ];
 
 /** Defines a keepalive setting. As in PostgreSQL, it is shown without a unit, and 0 selects the default. */
@@ -180,6 +179,24 @@ function tcpSetting(name: string, value: string, unit?: BaseUnit): SettingDefini
     return wanted === '0' ? value : wanted;
   };
   return { ...kind, unit, parse };
+}
+
+/**
+ * Defines a locale for reading and printing values. Quorate has only the formats of `C`, so it also accepts English in
+ * the `countries` that have the same formats. In German, for example, '12,50' is not $1,250.00.
+ */
+function formatLocale(name: string, countries: string): SettingDefinition {
+  const kind = text(name, 'C');
+  const supported = new RegExp(`^((C|POSIX|en[_-](${countries}))(\\.[\\w-]+)?)?$`, 'i');
+  const parse: SettingDefinition['parse'] = (value, ...rest) => {
+    const wanted = kind.parse(value, ...rest);
+    if (supported.test(wanted)) return wanted;
+    throw notSupported(
+      `${name} = ${wanted} is not supported`,
+      'Use C or en_US, and convert other formats in the application.',
+    );
+  };
+  return { ...kind, parse };
 }
 
 /** Defines a duration that keeps fractions of a millisecond. */
@@ -204,12 +221,12 @@ export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
   ...[
     ['default_tablespace', ''],
     ['lc_messages', 'C'],
-    ['lc_monetary', 'C'],
-    ['lc_numeric', 'C'],
-    ['lc_time', 'C'],
     ['restrict_nonsystem_relation_kind', ''],
     ['temp_tablespaces', ''],
   ].map(([name = '', value = '']) => text(name, value)),
+  formatLocale('lc_monetary', 'US'),
+  formatLocale('lc_numeric', 'AU|CA|GB|IE|NZ|US'),
+  formatLocale('lc_time', '[A-Z]{2}'),
   fixed('array_nulls', 'on'),
   fixed('default_table_access_method', 'heap', text('default_table_access_method', 'heap')),
   fixed('default_with_oids', 'off', undefined, 'tables declared WITH OIDS are not supported'),
@@ -217,6 +234,8 @@ export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
   fixed('quote_all_identifiers', 'off'),
   fixed('timezone_abbreviations', 'Default', text('timezone_abbreviations', 'Default')),
   fixed('transform_null_equals', 'off'),
+  fixed('xmlbinary', 'base64', enumerated('xmlbinary', 'base64', ['base64', 'hex'])),
+  fixed('xmloption', 'content', enumerated('xmloption', 'content', ['content', 'document'])),
   // These match base/env/node/net/tcp-watchdog.ts. Node.js can change only the first.
   tcpSetting('tcp_keepalives_idle', '20', 's'),
   fixed('tcp_keepalives_interval', '1', tcpSetting('tcp_keepalives_interval', '1', 's')),

@@ -253,7 +253,7 @@ async function checkFormats(
       for (const locale of locales) {
         const set = `SET ${setting} = ${quoteLiteral(locale)}`;
         if (((await tryValue(session, `${set}; SELECT ${probe}`)) ?? ours) === ours) continue;
-        const text = `${setting} is ${locale}, and Quorate ignores that setting. It changes the text of ${what}.`;
+        const text = `${setting} is ${locale}, and Quorate does not apply that locale. It changes the text of ${what}.`;
         findings.push(
           warning(`setting ${setting}`, text, 'Format and parse such values in the application.'),
         );
