@@ -4,7 +4,7 @@
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
+import { resolveArrayGathering } from '../../functions/aggregates/aggregates.ts';
 import { arrayOfArrays } from '../../functions/arrays/array-concatenation.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
 import { noArrayType } from '../../functions/polymorphic-types.ts';
@@ -100,7 +100,7 @@ export function bindArrayQuery(
   if (column === undefined || columns.length > 1) {
     throw ctx.error(SQLSTATE.SYNTAX_ERROR, 'subquery must return only one column', position);
   }
-  const gathering = ctx.at(position, () => resolveAggregate('array_agg', [column.type]));
+  const gathering = ctx.at(position, () => resolveArrayGathering(column.type));
   const final: typeof gathering.final = (state, context) =>
     gathering.final(state, context) ?? EMPTY_ARRAY;
   const result = ctx.newColumn(

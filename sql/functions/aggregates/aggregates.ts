@@ -44,7 +44,7 @@ import {
   XID8,
   RECORD,
 } from '../../types/sql-type.ts';
-import { displayName } from '../../types/type-registry.ts';
+import { arrayOf, displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { AggregateEntry, AggregateSteps, Transitions } from './aggregate-steps.ts';
 import { ARRAY_AGG_ARRAYS, ARRAY_AGG_VALUES } from './array-aggregate.ts';
@@ -111,6 +111,14 @@ export function resolveHypothetical(
     stepFloats: undefined,
     ofSorted: { isHypothetical: true, result },
   };
+}
+
+/** Resolves the aggregate of ARRAY(query). Unlike `array_agg`, it takes a domain over an array as one element. */
+export function resolveArrayGathering(element: SqlType): ResolvedAggregate {
+  const resultType = element.name === 'array' && element.domain ? arrayOf(element) : undefined;
+  if (resultType === undefined) return resolveAggregate('array_agg', [element]);
+  // The steps for scalar values do not depend on their type.
+  return { ...resolveAggregate('array_agg', [TEXT]), argTypes: [element], resultType };
 }
 
 /**
