@@ -48,7 +48,7 @@ import { arrayOf, displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { AggregateEntry, AggregateSteps, Transitions } from './aggregate-steps.ts';
 import { ARRAY_AGG_ARRAYS, ARRAY_AGG_VALUES } from './array-aggregate.ts';
-import { checkInt8 } from '../math/arithmetic.ts';
+import { checkFloat, checkInt8 } from '../math/arithmetic.ts';
 import { BIG_SUM, COUNT, DECIMAL_SUM, INT_SUM, decimalSumOf, intSumOf } from './exact-sums.ts';
 import { extreme } from './extremes.ts';
 import { FLOAT_STATS, floatSum } from './float-aggregates.ts';
@@ -361,7 +361,10 @@ type Spread = 'pop' | 'samp';
 
 function floatVariance(state: FloatStats, spread: Spread): number | null {
   const divisor = spread === 'pop' ? state.count : state.count - 1;
-  return divisor <= 0 ? null : state.squares / divisor;
+  // An infinite input makes the squares NaN, so only an overflow makes them infinite.
+  return divisor <= 0
+    ? null
+    : checkFloat(state.squares / divisor, state.squares === Infinity, true);
 }
 
 /** Computes (n * sum(x^2) - sum(x)^2) / (n * n) for a population. For a sample the divisor is n * (n - 1). */

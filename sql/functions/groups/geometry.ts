@@ -20,6 +20,7 @@ import { categoryOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
+import { checkFloat } from '../math/arithmetic.ts';
 import { subscripts } from './function-group.ts';
 import type { FunctionGroup, Subscripts } from './function-group.ts';
 import type { InfixOperator } from '../operators/operator-entry.ts';
@@ -78,7 +79,19 @@ const ARITHMETIC: Readonly<Record<string, (a: Point, b: Point) => Point>> = {
   },
 };
 
-function movingOperators([symbol, move]: [string, (a: Point, b: Point) => Point]): InfixOperator[] {
+/** Throws 22003 if finite inputs have given a result that is not finite. */
+function checked(result: number, ...inputs: readonly number[]): number {
+  return checkFloat(result, inputs.every(Number.isFinite), true);
+}
+
+function movingOperators([symbol, apply]: [
+  string,
+  (a: Point, b: Point) => Point,
+]): InfixOperator[] {
+  const move = (a: Point, b: Point): Point => {
+    const { x, y } = apply(a, b);
+    return { x: checked(x, a.x, a.y, b.x, b.y), y: checked(y, a.x, a.y, b.x, b.y) };
+  };
   const moved: OfTwo<Point[]> = (of, by) => pointsOf(of).map((point) => move(point, pointOf(by)));
   return [
     infix(symbol, [POINT, POINT, POINT], (a, by) => shapes.packPoints(moved(a, by))),
@@ -90,7 +103,8 @@ function movingOperators([symbol, move]: [string, (a: Point, b: Point) => Point]
       const { center, radius } = circleOf(a);
       const size = distance(pointOf(by), { x: 0, y: 0 });
       const scaled = symbol === '*' ? radius * size : symbol === '/' ? radius / size : radius;
-      return shapes.packCircle({ center: move(center, pointOf(by)), radius: scaled });
+      const movedCenter = move(center, pointOf(by));
+      return shapes.packCircle({ center: movedCenter, radius: checked(scaled, radius, size) });
     }),
   ];
 }
@@ -175,8 +189,10 @@ function sizeOf(box: Shape, axis: 'x' | 'y'): number {
   return pointOf(box, 0)[axis] - pointOf(box, 1)[axis];
 }
 
-const boxArea = (box: Shape): number => sizeOf(box, 'x') * sizeOf(box, 'y');
-const circleArea = (circle: Shape): number => radiusOf(circle) * radiusOf(circle) * Math.PI;
+const boxArea = (box: Shape): number =>
+  checked(sizeOf(box, 'x') * sizeOf(box, 'y'), ...shapes.numbersOf(box));
+const circleArea = (circle: Shape): number =>
+  checked(radiusOf(circle) * radiusOf(circle) * Math.PI, radiusOf(circle));
 
 function pathArea(path: Shape): number | null {
   if (!shapes.isClosedPath(path)) return null;
