@@ -249,6 +249,13 @@ describe('an online rewrite', () => {
     expect(await run('SELECT sum(n) FROM calls')).toBe(`SELECT 1 ${SUM}`);
   });
 
+  it('runs as one transaction if it stores its id', async () => {
+    await createTable();
+    const { probes } = await probed('ALTER TABLE t ALTER n TYPE xid8 USING pg_current_xact_id()');
+    expect(probes).not.toContain(PUBLISHED);
+    expect(await run('SELECT DISTINCT pg_xact_status(n) FROM t')).toBe('SELECT 1 committed');
+  });
+
   it('keeps the history, and bypasses a replication slot only if it exceeds txn_max_bytes', async () => {
     await createTable();
     await run("SELECT pg_create_logical_replication_slot('s', 'wal2json')");

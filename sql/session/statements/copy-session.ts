@@ -19,10 +19,13 @@ export function copyPortsOf(ctx: SessionContext, ids: RepeatedIds): CopyPorts {
     block.routineAccessCount + block.txn.mark().writeSeq + ctx.notifications.count;
   const watchSideEffects = (): (() => void) => {
     const before = effectCount();
+    const idBefore = block.versions?.id;
     return () => {
       // The copies are published at a newer snapshot.
       const isHeld = block.txn.mark().holdsSnapshot === true;
-      if (isHeld || effectCount() !== before || hasUsedAlteredSequence(block, ids))
+      // A stored id must stay above the horizon until its rows are visible.
+      const hasTakenId = block.versions?.id !== idBefore;
+      if (isHeld || hasTakenId || effectCount() !== before || hasUsedAlteredSequence(block, ids))
         throw new NeedsOneTransaction();
     };
   };
