@@ -14,11 +14,12 @@ import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 import { withLargeObjects, type SystemRows } from '../large-objects/catalog-rows.ts';
-import { guardMembershipDump } from './dump-guards.ts';
+import { guardMembershipDump, guardPublicationDump } from './dump-guards.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { hasStableCatalog } from '../run/newer-snapshot.ts';
 
 const PG_AUTH_MEMBERS = 1261;
+const PG_PUBLICATION = 6104;
 const PG_STATISTIC = 2619;
 const PG_SUBSCRIPTION_REL = 6102;
 const NO_ROWS = new SortedRows([]);
@@ -65,6 +66,7 @@ export function openSystemRows(
   const pinned: PinnedTables = new Map();
   const rowsOf = (found: SystemCatalog, tableId: number, span?: Span): MaybePromise<TableRows> => {
     if (tableId === PG_AUTH_MEMBERS) guardMembershipDump(ctx.query, found.schema);
+    if (tableId === PG_PUBLICATION) guardPublicationDump(ctx.settings, found.schema);
     return tableId === PG_SUBSCRIPTION_REL
       ? (subscribed ??= run(subscribedTables(ctx, found)))
       : found.rows(tableId, span, pinned);
