@@ -81,6 +81,8 @@ function soundex(text: string): string {
     else if (group > 0 && String(group) !== last) code += String(group);
     last = group > 0 ? String(group) : char;
   }
+  // Only the start of a long text is read, which must then be enough.
+  if (code !== '' && code.length < 4) limited(text);
   return code && code.padEnd(4, '0');
 }
 
