@@ -37,7 +37,12 @@ import { withCurrentPrivileges, requireCurrentSchemaUsage } from '../roles/snaps
 import { checkTemporarySchema } from '../temporary/temporary-checks.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from '../temporary/temporary-ids.ts';
 import type { TemporaryStore } from '../temporary/temporary-store.ts';
-import { requireSameLayout, sharedTypeIds, withCurrentTypes } from '../temporary/type-refresh.ts';
+import {
+  requireNoNewConstraints,
+  requireSameLayout,
+  sharedTypeIds,
+  withCurrentTypes,
+} from '../temporary/type-refresh.ts';
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
 import { changedIds } from './catalog-changes.ts';
@@ -294,6 +299,7 @@ export class TxnCatalog {
     const now = withCurrentTypes(own, types);
     if (now === own) return own;
     requireSameLayout(own, now);
+    requireNoNewConstraints(own, now);
     this.temporary?.write(now.id, now);
     return now;
   }

@@ -3,6 +3,7 @@
  * it, but cannot reach the temporary tables of other sessions. Those tables are updated when they are next looked up.
  */
 import { notSupported } from '../../errors/sql-error.ts';
+import type { Domain } from '../../types/sql-type.ts';
 import { isSameLayout, userTypeName, userTypesIn, typeReplacer } from '../../types/user-types.ts';
 import type { Descriptor, TableDescriptor } from '../descriptors.ts';
 import { typeOfDescriptor } from '../types/row-types.ts';
@@ -48,5 +49,31 @@ export function requireSameLayout(before: TableDescriptor, after: TableDescripto
   throw notSupported(
     `another session has changed the fields of column "${changed.name}" of temporary table "${after.name}"`,
     'Drop the temporary table and create it again.',
+  );
+}
+
+/**
+ * Rejects a new domain constraint, because the other session could not validate the table's rows. A value that already
+ * has its domain is not checked again, so it could reach a permanent table.
+ */
+export function requireNoNewConstraints(before: TableDescriptor, after: TableDescriptor): void {
+  const known = new Map(domainsOf(before).map((domain) => [domain.oid, domain]));
+  const stricter = domainsOf(after).find((domain) => isStricter(domain, known.get(domain.oid)));
+  if (stricter === undefined) return;
+  throw notSupported(
+    `another session has added a constraint to domain "${stricter.name}" of temporary table "${after.name}"`,
+    'Drop the temporary table and create it again.',
+  );
+}
+
+function domainsOf({ columns }: TableDescriptor): Domain[] {
+  return userTypesIn(columns.map(({ type }) => type)).flatMap(({ domain }) => domain ?? []);
+}
+
+function isStricter(domain: Domain, before = domain): boolean {
+  const validated = ({ checks }: Domain): Set<number> =>
+    new Set(checks.filter((each) => each.isNotValidated !== true).map(({ oid }) => oid));
+  return (
+    (domain.isNotNull && !before.isNotNull) || !validated(domain).isSubsetOf(validated(before))
   );
 }
