@@ -337,7 +337,7 @@ export class PlanBuilder {
       case 'project set':
         return buildProjectSet(this, rel, needs);
       case 'values':
-        return this.#values(rel);
+        return this.#values(rel, needs);
       case 'function':
         return this.#function(rel);
       case 'join':
@@ -582,11 +582,13 @@ export class PlanBuilder {
     );
   }
 
-  #values(rel: ValuesRel): PlanNode {
+  #values(rel: ValuesRel, { goal }: Needs): PlanNode {
     const env = this.env([]);
     const rows = compileRows(rel, env);
     const values = scalarsOf(rel);
-    const batchRows = values.some((expr) => this.#seesInserted(expr)) ? 1 : undefined;
+    const isOneByOne = (expr: Scalar): boolean =>
+      this.#seesInserted(expr) || (goal !== undefined && hasSideEffects(expr));
+    const batchRows = values.some(isOneByOne) ? 1 : undefined;
     // Every SELECT without FROM reads one empty row, which needs no evaluation.
     const emptyRows = rel.rows.every((row) => row.length === 0)
       ? rel.rows.map(() => [])

@@ -21,12 +21,12 @@ export function projectsSideEffects(rel: Rel): boolean {
 }
 
 /**
- * Returns the WITH queries whose select lists have side effects, and whose readers may stop before the last row.
+ * Returns the WITH queries that call volatile functions, and whose readers may stop before the last row.
  * `mayStop` is true if the consumer of `rel` itself may do so.
  */
 export function partlyReadWithEffects(rel: WithRel, mayStop: boolean): readonly SharedQuery[] {
   const withEffects = rel.queries.filter(
-    (query) => query.rel.kind !== 'change' && projectsSideEffects(query.rel),
+    (query) => query.rel.kind !== 'change' && isVolatileRel(query.rel),
   );
   if (withEffects.length === 0) return withEffects;
   const ids = new Set<number>();

@@ -193,6 +193,7 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
     condition,
     mayWait: true,
     goal,
+    isOneByOne: subplan.isVolatile && goal !== undefined && goal.isReadInFull !== true,
     isCorrelated: outside.some(hasCorrelatedSubquery),
   };
   const isCached = isLateral(join) && canReuseRows(lookUp.rel);
@@ -504,10 +505,11 @@ interface Shape {
   /** Whether the condition has a correlated subquery. */
   readonly isCorrelated: boolean;
   readonly goal?: RowGoal | undefined;
+  readonly isOneByOne?: boolean;
 }
 
 function shapeIn(
-  { kind, slots, condition, mayWait: waits, onlyOffloads, goal, isCorrelated }: Shape,
+  { kind, slots, condition, mayWait: waits, onlyOffloads, goal, isOneByOne, isCorrelated }: Shape,
   frame: Frame,
   lookUp?: Pairs['lookUp'],
 ): JoinShape {
@@ -517,6 +519,7 @@ function shapeIn(
     mayWait: waits,
     onlyOffloads,
     limit,
+    isOneByOne,
     runahead:
       isCorrelated && condition
         ? pairRunahead({ condition, slots, lookUp }, frame, limit)
