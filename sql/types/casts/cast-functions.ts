@@ -9,7 +9,15 @@ import { applyIntervalModifier } from '../intervals/interval-fields.ts';
 import { parseInterval } from '../intervals/interval-parse.ts';
 import { JsonbNode } from '../json/jsonb-node.ts';
 import { parseJsonb } from '../json/jsonb-writer.ts';
-import { NUMERIC, UNKNOWN, elementOf, fieldsOf, isArrayType, withModifier } from '../sql-type.ts';
+import {
+  NUMERIC,
+  TEXT,
+  UNKNOWN,
+  elementOf,
+  fieldsOf,
+  isArrayType,
+  withModifier,
+} from '../sql-type.ts';
 import { categoryOf, displayName, factsOf, delimiterOf } from '../type-registry.ts';
 import type { SqlType } from '../sql-type.ts';
 import { textDecoderFor, textEncoderFor } from '../text-format.ts';
@@ -122,6 +130,9 @@ function textOf(from: SqlType, to: SqlType): CastFunction {
   if (categoryOf(from) === 'S') return IDENTITY;
   if (from.name === 'bool' && to.name !== 'name')
     return (value) => (value === true ? 'true' : 'false');
+  // A type's own cast to text, such as that of inet, also applies to citext.
+  const toText = to.name === 'citext' ? moduleCast(from, TEXT) : undefined;
+  if (toText !== undefined) return listedCast(toText, TEXT, true);
   if (from.name === 'reg') {
     return (value, ctx) =>
       value instanceof NamedOid ? value.name : ctx.objectNames.nameOf(from.oid, value as number);
