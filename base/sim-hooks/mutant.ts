@@ -133,6 +133,7 @@ export const RULES = [
   'TXN-52',
   'TXN-53',
   'TXN-54',
+  'TXN-60',
   'TXN-44',
   'TXN-47',
   'XID-1',

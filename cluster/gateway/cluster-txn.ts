@@ -14,7 +14,7 @@
  */
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
-import { type MaybePromise, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { type MaybePromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
 import { type Key, type Span, KEY_MIN, spanContains } from '../../base/span.ts';
 import { type Timestamp, TS_ZERO } from '../../base/timestamp.ts';
@@ -44,6 +44,7 @@ import { FinalStep } from './commit/final-step.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { SourceReads } from './commit/source-reads.ts';
 import { commitWrites } from './commit/commit.ts';
+import type { RangeReply } from '../protocol/replies.ts';
 import type { TxnEnd } from './txn.ts';
 import { Footprint } from './footprint.ts';
 import { prefetchWhile } from './reads/prefetch.ts';
@@ -128,14 +129,12 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     const releasing = this.#createdLocks?.releaseAheadUnlessPredicted(keys, options.strength);
     if (releasing instanceof Promise) return releasing;
     if (table !== undefined && !this.#parents().tryAddWriter(table.tableId))
-      return this.#queueAsWriter(table, options);
+      return this.#parents().queueAsWriter(table.tableId, options);
     return this.avoidance.beforeLock(keys, table, options);
   }
 
-  async #queueAsWriter({ tableId }: TableFence, options: LockOptions): Promise<void> {
-    const releasing = this.#createdLocks?.releaseAhead();
-    if (releasing instanceof Promise) await releasing;
-    await this.#parents().queueAsWriter(tableId, options);
+  releaseAheadDuring(request: Promise<RangeReply>): Promise<RangeReply> {
+    return this.#createdLocks?.releaseAheadDuring(request) ?? request;
   }
 
   #readUnlocked(
@@ -217,10 +216,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     options: ConstraintLockOptions,
   ): MaybePromise<boolean> {
     if (this.options.skipsRowLocks === true) return false;
-    // The locks of later statements stay. This request waits only for the deletion of a referenced row.
-    const releasing = this.#locks.releaseAhead(0);
-    if (isPromise(releasing))
-      return releasing.then(this.lockConstraintKeys.bind(this, keys, table, options));
     this.#constraintLocks ??= new ConstraintLocks(this, this.#locks);
     return this.#constraintLocks.lock(keys, table, options);
   }

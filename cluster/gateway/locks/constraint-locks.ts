@@ -171,7 +171,11 @@ export class ConstraintLocks implements Assumptions {
     } else {
       await this.#locks.confirmBefore([]);
       const options = { strength, timeoutMs, wait: 'block', alsoRead: keys } as const;
-      const newer = await this.#request(lockKeys, options);
+      // TXN-60: a request that can wait gives up the locks that were taken ahead, and these locks are nearly always free.
+      const tried = this.#locks.hasAhead
+        ? await this.#request(lockKeys, { ...options, wait: 'nowait' }).catch(ignoreNotAvailable)
+        : undefined;
+      const newer = tried ?? (await this.#request(lockKeys, options));
       const seen = newer.size === 0 ? [] : await txn.peek([...newer.keys()], table);
       if ([...newer.values()].some((exists, i) => exists !== (seen[i] !== undefined)))
         await txn.catchUp(true);

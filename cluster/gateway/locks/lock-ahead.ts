@@ -3,8 +3,9 @@
  * may already be waiting (sql/session/run/look-ahead.ts). Their predicted keys are then requested too, and they find
  * their rows in `KnownRows`. The later rows of one statement are locked in the same way.
  *
- * The requests take all locks or none, and never queue for a row or a table. They therefore add no deadlocks, and a
- * lock timeout is still reported for the statement that waits. After a refusal, each statement locks its own rows.
+ * The requests take all locks or none, and never queue for a row or a table, so a lock timeout is still reported for
+ * the statement that waits. After a refusal, each statement locks its own rows. The locks are released when an earlier
+ * statement has to wait, because they could cause a deadlock (TXN-60).
  *
  * A prediction can be wrong. The locks whose turn has not come are released before a request that was not predicted,
  * and a lock that its statement has not asked for is released at the end of that statement (spare-locks.ts).

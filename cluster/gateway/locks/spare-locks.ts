@@ -60,8 +60,12 @@ export class SpareLocks implements KvSpareLocks {
     return this.#ahead?.has(key) === true;
   }
 
+  get hasAhead(): boolean {
+    return this.#ahead !== undefined && this.#ahead.size > 0;
+  }
+
   /** Releases the unused locks of the next statements, up to this distance. Returns whether there was one. */
-  releaseAhead(distanceMax: number): boolean {
+  releaseAhead(distanceMax = Infinity): boolean {
     if (this.#ahead === undefined) return false;
     const due = new Map<Key, number>();
     for (const [key, { since, statement }] of this.#ahead) {

@@ -6,6 +6,7 @@
  * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
  * - TXN-31: the first lock request can also travel beside the opening round.
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
+ * - TXN-60: locks that were taken ahead are released before any wait (lock-ahead.ts).
  */
 import { must, assert } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
@@ -69,7 +70,7 @@ type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
     readonly followerReads: Pick<FollowerReads, 'isLocal'>;
     readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
-    readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'isAhead' | 'releaseAhead'>;
+    readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'isAhead' | 'hasAhead' | 'releaseAhead'>;
     readonly avoidance: { excludesWriters(keys: readonly Key[]): boolean };
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
@@ -92,6 +93,8 @@ export class TxnLocks implements LockRequests, AheadRequests {
   #mayLockAhead = true;
   /** Whether the transaction may hold locks whose turn has not come. */
   #hasAhead = false;
+  /** Whether a request for such locks is in flight. They cannot be released before its reply. */
+  #isLockingAhead = false;
   /** Whether the last lock request included the read set for validation. */
   #hasSentReads = false;
   /** Whether an explicit lock has been requested after the snapshot was taken. */
@@ -146,16 +149,34 @@ export class TxnLocks implements LockRequests, AheadRequests {
       const held = footprint.grants.locks.get(key);
       // A stronger lock was predicted for a later request, which may never come.
       const isPredicted = spareLocks.isAhead(key) ? held === strength : includes(held, strength);
-      if (!isPredicted) return this.releaseAhead();
+      if (!isPredicted) return this.#releaseAhead();
     }
     return undefined;
   }
 
-  /** Call this before a request that may wait. Waiting with the locks of later rows could add a deadlock. */
-  releaseAhead(distanceMax = Infinity): MaybePromise<void> {
-    if (!this.#hasAhead) return undefined;
-    this.#hasAhead = distanceMax < Infinity;
-    if (!this.#txn.spareLocks.releaseAhead(distanceMax)) return undefined;
+  /** Whether a request that can wait would first release locks that were taken ahead. */
+  get hasAhead(): boolean {
+    return this.#hasAhead && this.#txn.spareLocks.hasAhead && !isBroken('TXN-60');
+  }
+
+  /**
+   * Releases the locks that were taken ahead, beside a request for reservations. Such a request cannot be tried without
+   * waiting. If it has not waited, the next lock request takes those locks again.
+   */
+  releaseAheadDuring(request: Promise<RangeReply>): Promise<RangeReply> {
+    if (!this.hasAhead) return request;
+    const mayResume = this.#mayLockAhead && !this.#isLockingAhead;
+    return allEnded([request, Promise.resolve(this.#releaseAhead())]).then(([reply]) => {
+      this.#mayLockAhead = mayResume && !(reply.kind === 'reserved' && reply.hasWaited);
+      return reply;
+    });
+  }
+
+  #releaseAhead(): MaybePromise<void> {
+    if (this.#isLockingAhead) this.#mayLockAhead = false;
+    if (!this.#hasAhead || this.#isLockingAhead) return undefined;
+    this.#hasAhead = false;
+    if (!this.#txn.spareLocks.releaseAhead()) return undefined;
     this.#mayLockAhead = false;
     return thenMaybe(this.#txn.footprint.grants.whenUnlocked(), () => this.#txn.checkActive());
   }
@@ -368,6 +389,8 @@ export class TxnLocks implements LockRequests, AheadRequests {
       return undefined;
     const { router, self, shortcuts } = this.#services;
     if (!shortcuts['look-ahead-locks'] || router.leaderOf(range.rangeId) === self) return undefined;
+    // A claim can pass unconfirmed locks, but the rows of the later statements must not.
+    if (this.optimistic.mustPrecede([], false)) return undefined;
     const predicted = this.#txn.footprint.deferred.isEmpty ? upcoming.locks() : undefined;
     return (
       predicted && thenMaybe(predicted, this.#lockWithPredicted.bind(this, range, call, table))
@@ -416,12 +439,18 @@ export class TxnLocks implements LockRequests, AheadRequests {
   /** `all` begins with the call's own keys. */
   async #lockAll(all: readonly AheadLock[], call: LockCall): Promise<LockedRow[]> {
     const { keys, options } = call;
-    let values = await tryLockAll(this.#txn, this, all, options);
-    // If the snapshot has moved beyond a reply, one more round trip gets all those rows.
-    if (values !== undefined && values.size < all.length)
+    let values: ReadonlyMap<Key, Values[number]> | undefined;
+    this.#isLockingAhead = true;
+    try {
       values = await tryLockAll(this.#txn, this, all, options);
-    this.#mayLockAhead = values !== undefined;
-    if (values === undefined) await this.releaseAhead();
+      // If the snapshot has moved beyond a reply, one more round trip gets all those rows.
+      if (values !== undefined && values.size < all.length)
+        values = await tryLockAll(this.#txn, this, all, options);
+    } finally {
+      this.#isLockingAhead = false;
+    }
+    this.#mayLockAhead &&= values !== undefined;
+    if (!this.#mayLockAhead) await this.#releaseAhead();
     if (options.alsoRead !== undefined || !keys.every((key) => values?.has(key) === true))
       return this.#lockSlow(call);
     return this.rowsOf(
@@ -476,7 +505,8 @@ export class TxnLocks implements LockRequests, AheadRequests {
       options.alsoRead === undefined &&
       keys.length >= bulkSizes.valuelessLocks.value;
     const fences = this.#txn.footprint.fences.fencesToCheck(table);
-    return this.request(range, { keys, fences, options, skipsValues: call.skipsValues });
+    // `releaseAheadUnlessPredicted` has seen these keys.
+    return this.#send(range, { keys, fences, options, skipsValues: call.skipsValues });
   }
 
   #accept(range: RangeDescriptor, call: LockCall, reply: LockedReply): MaybePromise<LockedRow[]> {
@@ -537,6 +567,13 @@ export class TxnLocks implements LockRequests, AheadRequests {
    * merged.
    */
   request(range: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
+    const releasing = this.hasAhead && mayQueue(wanted) ? this.#releaseAhead() : undefined;
+    return isPromise(releasing)
+      ? releasing.then(this.#send.bind(this, range, wanted))
+      : this.#send(range, wanted);
+  }
+
+  #send(range: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
     const { reads } = this.#txn.footprint;
     const readTs = wanted.opening ?? this.#txn.snapshot.ts ?? TS_ZERO;
     this.#hasSentReads = reads.spans().length <= SENT_READS_MAX.value;
@@ -618,6 +655,11 @@ export class TxnLocks implements LockRequests, AheadRequests {
       },
     );
   }
+}
+
+/** NOWAIT and SKIP LOCKED still queue for their tables. */
+function mayQueue({ options, fences, isAhead }: WantedLocks): boolean {
+  return isAhead !== true && (options.wait === 'block' || fences.length > 0);
 }
 
 function skippedKeys(keys: readonly Key[], { rows }: LockedReply): Set<Key> {

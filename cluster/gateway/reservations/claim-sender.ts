@@ -3,11 +3,12 @@
  * one leader at a time, so the requests go to one range after the other, in key order.
  */
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
-import { type MaybePromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { type MaybePromise, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { intersectSpans, pointSpan, prefixSpan, spanContains } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { RangeReply } from '../../protocol/replies.ts';
 import type { ReserveRequest } from '../../protocol/requests.ts';
 import type { RowClaim } from '../../protocol/reservations.ts';
 import type { Grants } from '../locks/grants.ts';
@@ -22,6 +23,8 @@ export type ClaimingTxn = LockOwner &
   TxnContext<'env' | 'router' | 'deadlocks'> & {
     readonly footprint: { readonly grants: Grants };
     waitCount: number;
+    /** TXN-60: releases the row locks that were taken ahead, because the request may be waiting. */
+    releaseAheadDuring(request: Promise<RangeReply>): Promise<RangeReply>;
   };
 
 export interface Granted {
@@ -89,7 +92,7 @@ export class ClaimSender {
         readTs,
         reach,
       });
-      return thenMaybe(sent, (reply) => {
+      return thenMaybe(isPromise(sent) ? txn.releaseAheadDuring(sent) : sent, (reply) => {
         txn.checkActive();
         if (reply.kind === 'lockRefused') throw lockRefusal(reply.reason);
         if (reply.kind !== 'reserved') return false;
