@@ -1,6 +1,7 @@
 /**
  * The reads with which one execution of `SKIP LOCKED` finds its candidates (TXN-23). They belong to the transaction's
- * read set, except for the rows that were skipped.
+ * read set, except for the rows that were skipped. If the client has asked for SERIALIZABLE, the scan depends on all
+ * columns of those rows instead, because it has seen that another transaction was using them.
  *
  * The reads of a queue claim are exempt from validation. The rows that it returns are validated as locked rows, so all
  * that it can miss are rows that concurrent transactions put into its condition or ahead in its order. The exemption
@@ -13,7 +14,7 @@ import type { Key, Span } from '../span.ts';
 import { keyAfter, prefixSpan, spanContains } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
 import { indexPrefixOf } from './keyspace.ts';
-import type { FilteredRead } from './read-filter.ts';
+import type { FilteredRead, ReadFilter } from './read-filter.ts';
 import { threshold } from '../thresholds.ts';
 
 /** Beyond this many reads, those of each index become one span without a filter. */
@@ -43,6 +44,16 @@ export class CandidateReads {
   readonly #tables = new Set<Key>();
   #bytesLeft = KEY_BYTES_MAX.value;
   #hasTaken = false;
+  /**
+   * Set if the skipped rows are validated. It excludes no row or column, and only marks their reads as those of this
+   * scan, which a rerun does not reserve.
+   */
+  readonly skippedFilter: ReadFilter | undefined;
+
+  constructor(isStrict: boolean) {
+    if (isStrict && !isBroken('TXN-23 skipped'))
+      this.skippedFilter = { forReservation: noFilter, encode: noFilter, candidates: this };
+  }
 
   get hasTaken(): boolean {
     return this.#hasTaken;
@@ -84,6 +95,7 @@ export class CandidateReads {
   /** Returns the reads that must stay valid from the transaction's current snapshot on. */
   toValidate(): readonly FilteredRead[] {
     if (this.isClaim || isBroken('TXN-23')) return [];
+    if (this.skippedFilter !== undefined) return this.#without(this.asked);
     const skipped = [...this.#outcomes].flatMap(([row, how]) => (how === 'skipped' ? row : []));
     return this.#without([...skipped, ...this.asked]);
   }
@@ -135,6 +147,10 @@ export class CandidateReads {
     }
     return parts;
   }
+}
+
+function noFilter(): undefined {
+  return undefined;
 }
 
 function isSubset(keys: Iterable<Key>, of: ReadonlySet<Key>): boolean {

@@ -220,6 +220,8 @@ export interface SkipLockedOptions {
    * causes `snapshot_moved`.
    */
   readonly accepts: ((index: number, value: Uint8Array) => boolean) | undefined;
+  /** If set, the skipped rows join the read set with this filter (TXN-23). */
+  readonly skippedFilter?: ReadFilter | undefined;
 }
 
 export interface SkipLockedResult {

@@ -96,6 +96,7 @@ export const RULES = [
   'TXN-21 nextval',
   'TXN-22',
   'TXN-23',
+  'TXN-23 skipped',
   'TXN-24',
   'TXN-27',
   'TXN-29',

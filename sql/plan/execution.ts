@@ -85,7 +85,7 @@ export interface Execution extends SpeculativePorts {
    * `isOneOfMany` is set.
    */
   readonly isInBlock: boolean;
-  /** True if the client has asked for SERIALIZABLE. `SKIP LOCKED` then makes no exception for queue claims (TXN-23). */
+  /** True if the client has asked for SERIALIZABLE. `SKIP LOCKED` then validates all that it has seen (TXN-23). */
   readonly hasStrictClaims?: boolean;
   /**
    * True for one of many INSERTs run by a routine or a bulk load. As in a multi-row INSERT, the inserted rows are not

@@ -1,4 +1,4 @@
-/** Tests what a SKIP LOCKED scan depends on (TXN-23): everything that it read, except the rows that it skipped. */
+/** Tests what a SKIP LOCKED scan depends on (TXN-23): everything that it read, with exceptions below SERIALIZABLE. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
@@ -81,6 +81,48 @@ describe.each(Object.entries(LAYOUTS))('SKIP LOCKED on a table %s', (_, layout) 
       expect(await ann.run('UPDATE flag SET n = 1; COMMIT')).toBe('UPDATE 1; COMMIT');
     });
     expect(counters['txnReplays']).toBe(0);
+  });
+
+  describe('at a requested SERIALIZABLE', () => {
+    /** Ben has seen the flag down, and holds row 10 while Ann scans. He ends first, and Ann then raises the flag. */
+    async function skip(scan: string, ...end: string[]): Promise<string> {
+      await fill(10, 20);
+      await at.all(ben, ['BEGIN', 'SELECT FROM jobs, flag WHERE jobs.id = 10 FOR UPDATE OF jobs']);
+      await at.all(ann, ['BEGIN ISOLATION LEVEL SERIALIZABLE']);
+      expect(await run(ann, scan)).toBe('SELECT 1 20');
+      await at.all(ben, end);
+      return (await run(ann, 'UPDATE flag SET n = 1; COMMIT')).replace(/.*; /, '');
+    }
+    const SCAN = `${READY} FOR UPDATE SKIP LOCKED`;
+    // No read filter and no index notices this change.
+    const TOUCH = 'UPDATE jobs SET rank = rank + (SELECT n FROM flag) WHERE id = 10';
+
+    it.each([SCAN, claim(1), `${READY} FOR SHARE SKIP LOCKED`])(
+      'conflicts with any change of a row that it skipped: %s',
+      async (scan) => {
+        expect(await skip(scan, TOUCH, 'COMMIT')).toBe('40001');
+      },
+    );
+
+    it('has write skew if that rule is broken', async () => {
+      expect(await withBroken('TXN-23 skipped', () => skip(SCAN, TOUCH, 'COMMIT'))).toBe('COMMIT');
+    });
+
+    it('commits if the skipped row stays unchanged, or a replay gives the same rows', async () => {
+      expect(await skip(SCAN, 'COMMIT')).toBe('COMMIT');
+      expect(await skip(SCAN, TOUCH, 'ROLLBACK')).toBe('COMMIT');
+      expect(await skip(claim(1), finish(10), 'COMMIT')).toBe('COMMIT');
+    });
+
+    it('does not wait for a skipped row when it runs again', async () => {
+      for (let i = 0; i < 3; i++) expect(await skip(SCAN, TOUCH, 'COMMIT')).toBe('40001');
+      await at.all(ben, ['BEGIN', TOUCH]);
+      await at.all(ann, ['BEGIN ISOLATION LEVEL SERIALIZABLE']);
+      const counters = await at.counted(at.others[0], async () => {
+        expect(await ann.run(SCAN)).toBe('SELECT 1 20');
+      });
+      expect(counters['txnsHeldBack']).toBe(0);
+    });
   });
 
   it('lets a claim miss a new row', async () => {

@@ -112,8 +112,6 @@ export const ANOMALIES: readonly Anomaly[] = [
       b: UPDATE u SET n = 5
       b: COMMIT => COMMIT`,
     inPostgres: BELOW_SERIALIZABLE,
-    beyondPostgres:
-      'A skipped row is not validated at any level. Otherwise the workers of a queue would abort each other.',
   },
   {
     name: 'a claim misses a job whose producer has seen the claimed job unchanged',

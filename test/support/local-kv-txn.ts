@@ -418,7 +418,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   lockSkipLocked(
     keys: readonly Key[],
     table: TableFence | undefined,
-    { strength, limit, accepts }: SkipLockedOptions,
+    { strength, limit, accepts, skippedFilter }: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult> {
     return this.#kv.answer(() => {
       this.#touch(table, TS_MAX);
@@ -429,6 +429,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
         const key = keys[tried] as Key;
         const mark = this.#unlocks.length;
         if (!this.#tryLock(key, strength)) {
+          if (skippedFilter !== undefined) this.#addRead(pointSpan(key), skippedFilter);
           skipped.push(tried);
           continue;
         }

@@ -31,7 +31,7 @@ export async function lockFreeRows(
   locks: LockRequests,
   keys: readonly Key[],
   table: TableFence | undefined,
-  { strength, limit, accepts }: SkipLockedOptions,
+  { strength, limit, accepts, skippedFilter }: SkipLockedOptions,
 ): Promise<SkipLockedResult> {
   const { footprint } = txn;
   const options = { strength, wait: 'skip', timeoutMs: 0 } as const;
@@ -77,7 +77,10 @@ export async function lockFreeRows(
       locks.keepRows([key], [reply.rows[i]?.value], table, strength);
       taken.push(from + i);
     }
-    for (const i of chosen.skipped) skipped.push(from + i);
+    for (const i of chosen.skipped) {
+      if (skippedFilter !== undefined) footprint.reads.addPoint(must(here[i]), skippedFilter);
+      skipped.push(from + i);
+    }
   }
   return { taken, skipped, tried };
 }

@@ -3,7 +3,8 @@
  *
  * The rows that the scan finds are only candidates. What counts is the version of a row at the time it is locked. If it
  * has changed since it was read, `refresh` evaluates the conditions again. The scans of the locked tables stay in
- * the read set without the skipped rows, and those of a queue claim are exempt (TXN-23, candidate-reads.ts).
+ * the read set. Below SERIALIZABLE, the skipped rows and the scans of a queue claim are exempt (TXN-23,
+ * candidate-reads.ts).
  *
  * Each request offers extra candidates, because some may be locked already. It locks no more rows than the statement
  * consumes.
@@ -220,6 +221,7 @@ export class SkipLockedOperator implements Operator {
         strength,
         limit: limit - locked.length,
         accepts: refresh && ((i, value) => accepts(from + i, value)),
+        skippedFilter: reads.skippedFilter,
       };
       let free: SkipLockedResult;
       try {

@@ -197,13 +197,14 @@ function openSkipping(
     }));
     // Targets whose locks may wait come last, so that they are locked only for rows that will be returned.
     targets.sort((a, b) => Number(a.lock !== undefined) - Number(b.lock !== undefined));
-    const reads = new CandidateReads();
+    const isStrict = frame.execution.hasStrictClaims === true;
+    const reads = new CandidateReads(isStrict);
     const candidates = input.open({ ...frame, skipping: { keyColumns, reads } });
     return new SkipLockedOperator(candidates, targets, {
       txn: txnOf(frame),
       written: frame.execution.together?.written,
       reads,
-      mayBeClaim: isExclusive && frame.execution.hasStrictClaims !== true,
+      mayBeClaim: isExclusive && !isStrict,
       hasCutoff,
       contention,
       keySlots,
