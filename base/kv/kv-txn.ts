@@ -63,6 +63,9 @@ export interface TableFence {
   readonly mayDeferValues?: boolean;
 }
 
+/** For `SessionTxn.dependOnColumns`, stands for every table that the transaction reads. No table has this id. */
+export const ANY_TABLE = 0;
+
 /** A new version of a table's schema. Version 0 means that the table is dropped. */
 export interface NewFence extends TableFence {
   /**
@@ -70,6 +73,8 @@ export interface NewFence extends TableFence {
    * complete.
    */
   readonly keepsReads: boolean;
+  /** True if the change adds a column. Reads of whole rows then become invalid despite `keepsReads` (TXN-61). */
+  readonly addsColumns?: boolean | undefined;
   /**
    * True if no session can be using the table, because its database is being created or dropped. The change then takes
    * no table lock and sends no cache invalidation. The fence check still catches a transaction that does use the table.
@@ -264,6 +269,8 @@ export interface KvMark {
   readonly holdsSnapshot?: boolean | undefined;
   /** The keys of `guardSnapshot`. */
   readonly guards?: readonly Key[] | undefined;
+  /** The number of tables that `dependOnColumns` has recorded. */
+  readonly wholeRowCount?: number | undefined;
 }
 
 /**
@@ -610,6 +617,11 @@ export interface SessionTxn extends KvTxn {
    * Like `holdSnapshot`, but the snapshot can advance while these keys are unchanged. They replace any earlier keys.
    */
   guardSnapshot(keys: readonly Key[]): void;
+  /**
+   * Records that a result depends on which columns these tables have (TXN-61). A new column then invalidates the
+   * transaction's reads of that table. A replay undoes the call, and so does a restart from an earlier mark.
+   */
+  dependOnColumns(tableIds: readonly number[]): void;
   /**
    * Checks a key like `haveRows`, and returns the row's value, which is not validated. The existence check stays in the
    * read set for the rest of the transaction: neither `forgetReads` nor `restart` removes it.

@@ -135,6 +135,7 @@ export const RULES = [
   'TXN-53',
   'TXN-54',
   'TXN-60',
+  'TXN-61',
   'TXN-44',
   'TXN-47',
   'XID-1',

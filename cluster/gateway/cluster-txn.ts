@@ -65,6 +65,7 @@ import { TxnReservations } from './reservations/txn-reservations.ts';
 import { InvariantViolation, assert } from '../../base/assert.ts';
 import type { TxnState } from './txn-lifecycle.ts';
 import { wholeRows } from '../../base/kv/whole-rows.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
@@ -276,6 +277,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     const { reads, lastMark } = this.footprint;
     if (
       reads.count > lastMark.readCount ||
+      (changedKey === undefined && reads.wholeRowTables.length > (lastMark.wholeRowCount ?? 0)) ||
       (this.snapshot.guards !== undefined && lastMark.guards === undefined) ||
       (this.snapshot.isHeld && lastMark.holdsSnapshot !== true)
     ) {
@@ -420,6 +422,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   bumpFence(fence: NewFence, options: LockOptions): MaybePromise<void> {
+    // Older nodes cannot tell reads of whole rows from others, so a new column invalidates both kinds.
+    if (fence.addsColumns === true && this.services.version.current < SAFE_DEFAULTS_VERSION)
+      return this.bumpFence({ ...fence, keepsReads: false, addsColumns: false }, options);
     // The fence update gets its own write sequence number, so that ROLLBACK TO can undo it.
     const bump = (): void => this.footprint.fences.bump(fence, this.footprint.writes.takeSeq());
     const mayReuse = this.services.shortcuts['reused-table-locks'];
@@ -537,6 +542,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   guardSnapshot(keys: readonly Key[]): void {
     this.snapshot.guards = keys;
+  }
+
+  dependOnColumns(tableIds: readonly number[]): void {
+    if (this.services.version.current >= SAFE_DEFAULTS_VERSION)
+      this.footprint.reads.addWholeRows(tableIds);
   }
 
   holdSnapshot(): void {

@@ -59,6 +59,7 @@ const START: KvMark = {
   parentCount: undefined,
   holdsSnapshot: false,
   guards: undefined,
+  wholeRowCount: 0,
 };
 
 export class Footprint {
@@ -111,6 +112,7 @@ export class Footprint {
       parentCount: this.parents?.count,
       holdsSnapshot: this.#txn.snapshot.isHeld,
       guards: this.#txn.snapshot.guards,
+      wholeRowCount: this.reads.wholeRowTables.length,
     });
   }
 
@@ -127,6 +129,7 @@ export class Footprint {
     if (mark.writeSeq < (this.firstPut?.seq ?? 0)) this.firstPut = undefined;
     if (kind === 'restart') {
       this.reads.dropSince(mark.readCount);
+      this.reads.wholeRowTables = this.reads.wholeRowTables.slice(0, mark.wholeRowCount ?? 0);
       snapshot.isHeld = mark.holdsSnapshot === true;
       snapshot.guards = mark.guards;
       this.lastMark = { ...this.lastMark, holdsSnapshot: snapshot.isHeld, guards: mark.guards };

@@ -63,8 +63,10 @@ export class TxnFences {
     const newest = new Map<number, NewFence>();
     for (const { fence } of this.#bumps) {
       const { tableId, version, keepsReads } = fence;
-      const keepsAll = keepsReads && newest.get(tableId)?.keepsReads !== false;
-      newest.set(tableId, { tableId, version, keepsReads: keepsAll });
+      const before = newest.get(tableId);
+      const merged = { tableId, version, keepsReads: keepsReads && before?.keepsReads !== false };
+      const addsColumns = fence.addsColumns === true || before?.addsColumns === true;
+      newest.set(tableId, merged.keepsReads && addsColumns ? { ...merged, addsColumns } : merged);
     }
     return [...newest.values()];
   }

@@ -7,7 +7,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe, isPromise } from '../../base/maybe-promise.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { isExistenceCheck, keyAfter, pointSpan } from '../../base/span.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, type Timestamp } from '../../base/timestamp.ts';
 import type { NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import { fenceKey, isFenceKey, tableIdOf } from '../../base/kv/keyspace.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
@@ -18,6 +18,8 @@ import { threshold } from '../../base/thresholds.ts';
 import { must } from '../../base/assert.ts';
 
 const CACHED_TABLES_MAX = threshold('fence-cache.CACHED_TABLES_MAX', 4096, 1);
+/** Stands for the fence's own timestamp, which is unknown when its value is encoded. */
+const OWN_TS = -1;
 
 export interface Fence {
   /** The fence's key in this range, as a read. */
@@ -26,6 +28,8 @@ export interface Fence {
   readonly version: number;
   /** Reads at or after this timestamp are still valid, because all schema changes since then were purely additive. */
   readonly readableFrom: Timestamp;
+  /** When a change that kept the reads valid last added a column. 0 if none has since `readableFrom` (TXN-61). */
+  readonly widenedAt: Timestamp;
 }
 
 export class FenceCache {
@@ -103,10 +107,25 @@ export class FenceCache {
     return true;
   }
 
+  /** Returns the first of the tables that is `among` the others and has gained a column after `ts`. */
+  firstWidened(
+    tables: readonly number[] | undefined,
+    among: readonly number[],
+    ts: Timestamp,
+  ): number | undefined {
+    for (let i = 0; tables !== undefined && i < tables.length; i++) {
+      const id = tables[i] as number;
+      if (among.includes(id) && this.newestFence(id).widenedAt > ts) return id;
+    }
+    return undefined;
+  }
+
   /** Encodes the value of a table's fence for a new schema version. */
-  valueOf({ tableId, version, keepsReads }: NewFence): Buffer {
-    const before = this.newestFence(tableId);
-    return encodeFence(version, keepsReads ? before.readableFrom : undefined);
+  valueOf({ tableId, version, keepsReads, addsColumns }: NewFence): Buffer {
+    if (!keepsReads) return encodeFence(version, []);
+    const { readableFrom, widenedAt } = this.newestFence(tableId);
+    if (addsColumns === true) return encodeFence(version, [readableFrom, OWN_TS]);
+    return encodeFence(version, widenedAt > 0 ? [readableFrom, widenedAt] : [readableFrom]);
   }
 
   /**
@@ -155,31 +174,35 @@ export class FenceCache {
     if (this.#newest.size >= CACHED_TABLES_MAX.value) this.#newest.clear();
     const span = pointSpan(this.keyOf(tableId));
     const newest = this.#mvcc.newest(span.start);
-    const cached =
-      newest === undefined
-        ? { span, ts: 0 as Timestamp, version: 0, readableFrom: 0 as Timestamp }
-        : {
-            span,
-            ts: newest.ts,
-            version: decodeFence(newest.value),
-            readableFrom: readableFromOf(newest.value) ?? newest.ts,
-          };
+    const ts = newest?.ts ?? TS_ZERO;
+    const widenedAt = timestampIn(newest?.value, 1) ?? TS_ZERO;
+    const cached = {
+      span,
+      ts,
+      version: decodeFence(newest?.value),
+      readableFrom: timestampIn(newest?.value, 0) ?? ts,
+      widenedAt: widenedAt === OWN_TS ? ts : widenedAt,
+    };
     this.#newest.set(tableId, cached);
     return cached;
   }
 }
 
-/** Encodes a fence's value. `readableFrom` is omitted if it equals the fence's own timestamp. */
-function encodeFence(version: number, readableFrom: Timestamp | undefined): Buffer {
-  const bytes = Buffer.alloc(readableFrom === undefined ? 4 : 12);
+/**
+ * Encodes a fence's value: the version, `readableFrom` and `widenedAt`. The first timestamp is omitted if it equals the
+ * fence's own, and the second if it is 0.
+ */
+function encodeFence(version: number, timestamps: readonly number[]): Buffer {
+  const bytes = Buffer.alloc(4 + 8 * timestamps.length);
   bytes.writeUInt32BE(version);
-  if (readableFrom !== undefined) bytes.writeDoubleBE(readableFrom, 4);
+  timestamps.forEach((ts, i) => bytes.writeDoubleBE(ts, 4 + 8 * i));
   return bytes;
 }
 
-function readableFromOf(value: Uint8Array | undefined): Timestamp | undefined {
-  if (value === undefined || value.length < 12) return undefined;
-  return new DataView(value.buffer, value.byteOffset, value.byteLength).getFloat64(4) as Timestamp;
+function timestampIn(value: Uint8Array | undefined, index: number): Timestamp | undefined {
+  const at = 4 + 8 * index;
+  if (value === undefined || value.length < at + 8) return undefined;
+  return new DataView(value.buffer, value.byteOffset, value.byteLength).getFloat64(at) as Timestamp;
 }
 
 export function decodeFence(value: Uint8Array | undefined): number {

@@ -33,16 +33,25 @@ export function readNodeId(reader: ByteReader): NodeId {
   return id as NodeId;
 }
 
+/** Takes the place of `keepsReads`, from `SAFE_DEFAULTS_VERSION` on. */
+const ADDS_COLUMNS = 2;
+
 export function writeNewFences(out: ByteWriter, fences: readonly NewFence[]): void {
   writeFences(out, fences);
   for (let i = 0; i < fences.length; i++) {
-    const { keepsReads } = fences[i] as NewFence;
-    out.u8(keepsReads ? 1 : 0);
+    const { keepsReads, addsColumns } = fences[i] as NewFence;
+    out.u8(!keepsReads ? 0 : addsColumns === true ? ADDS_COLUMNS : 1);
   }
 }
 
 export function readNewFences(reader: ByteReader): NewFence[] {
-  return readFences(reader).map((fence) => ({ ...fence, keepsReads: reader.bool() }));
+  return readFences(reader).map((fence) => {
+    const effect = reader.u8();
+    if (effect > ADDS_COLUMNS) throw new ByteDecodeError('invalid effect of a schema change');
+    return effect === ADDS_COLUMNS
+      ? { ...fence, keepsReads: true, addsColumns: true }
+      : { ...fence, keepsReads: effect === 1 };
+  });
 }
 
 export function writeWrites(out: ByteWriter, writes: readonly Write[]): void {

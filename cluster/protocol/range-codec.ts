@@ -166,7 +166,14 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     isRestoring: LOCAL,
   },
   tryLock: { ...OF_TXN, locks: ROW_LOCKS, isAwaited: BOOL },
-  revalidate: { ...ROUTE, spans: READS, fromTs: TS, toTs: TS, looksBack: BOOL },
+  revalidate: {
+    ...ROUTE,
+    spans: READS,
+    fromTs: TS,
+    toTs: TS,
+    looksBack: BOOL,
+    wholeRows: trailing(TABLE_IDS),
+  },
   prepare: {
     ...COMMIT,
     span: SPAN,
@@ -190,6 +197,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     deferred: DEFERRED,
     notAfter: optional(TS),
     skipsNotice: BOOL,
+    wholeRows: trailing(TABLE_IDS),
   },
   run: {
     ...COMMIT,

@@ -113,7 +113,10 @@ export interface LockedReply {
   readonly hasOverlap?: boolean | undefined;
   /** True if no previous lock holder in the range has committed above `readTs`. */
   readonly hasNoLaterCommit?: boolean | undefined;
-  /** A key inside a read that is no longer valid, if the leader found one. */
+  /**
+   * A key inside a read that is no longer valid, if the leader found one. With `isRevalidated`, it is the schema fence of
+   * a table that has a new column, so only reads of its whole rows are invalid.
+   */
   readonly changedKey?: Key | undefined;
 }
 export interface LockRefusedReply {

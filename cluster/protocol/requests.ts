@@ -165,6 +165,8 @@ export interface RevalidateRequest extends Routed {
    * moves, so a changed index entry can be judged by its row (TXN-20).
    */
   readonly looksBack?: boolean | undefined;
+  /** See `PrepareRequest.wholeRows`. */
+  readonly wholeRows?: readonly number[] | undefined;
 }
 
 export interface Write {
@@ -253,6 +255,11 @@ export interface PrepareRequest extends Routed {
   readonly commitAt?: Timestamp | undefined;
   /** Set if the gateway has no use for an announcement of the prepare timestamp (CLOCK-6). */
   readonly skipsNotice?: boolean | undefined;
+  /**
+   * The ids of the tables whose reads a new column invalidates (TXN-61). Those that the range does not validate are
+   * ignored. It is sent from `SAFE_DEFAULTS_VERSION` on.
+   */
+  readonly wholeRows?: readonly number[] | undefined;
   /** Allows an `EarlyReply` (TXN-32). */
   readonly acceptsEarlyReply?: boolean | undefined;
   readonly presumed?: PresumedPart | undefined;

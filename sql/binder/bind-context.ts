@@ -42,7 +42,7 @@ import { addScalarReads, implicit } from './access/column-reads.ts';
 import { RepeatedOperands } from './expressions/repeated-operands.ts';
 import type { ParameterTypes } from './parameters.ts';
 import type { FieldSite, FieldUse, QueryNotes } from './queries/query-notes.ts';
-import type { Scope, ScopeColumn } from './scope.ts';
+import type { Scope, ScopeColumn, ScopeTable } from './scope.ts';
 import type { Variables } from './variables.ts';
 import type { Collation } from '../types/text/collation.ts';
 import type { BuiltInObserver } from './built-in-observer.ts';
@@ -128,6 +128,7 @@ interface Statement {
   readonly views: Map<ViewDescriptor, boolean>;
   readonly pastViews: { readonly asOf: number; readonly view: ViewDescriptor }[];
   readonly accesses: RelationAccess[];
+  readonly wholeRowTables: Set<TableDescriptor>;
 }
 
 /** The highest volatility among the routines that a statement calls. */
@@ -235,6 +236,7 @@ export class BindContext {
       views: new Map(),
       pastViews: [],
       accesses: [],
+      wholeRowTables: new Set(),
     };
     this.#statement = statement;
     this.checkerOf = options.checkerOf;
@@ -579,6 +581,18 @@ export class BindContext {
   uses(column: RelColumn): void {
     this.#used.add(column.id);
     this.notes?.needs(column);
+  }
+
+  /** Records that the text could have another meaning if one of these tables had a further column (TXN-61). */
+  usesAllColumns(tables: readonly ScopeTable[]): void {
+    for (const { relation, covers = [] } of tables) {
+      if (relation?.kind === 'table') this.#statement.wholeRowTables.add(relation);
+      this.usesAllColumns(covers);
+    }
+  }
+
+  get wholeRowTables(): readonly TableDescriptor[] {
+    return [...this.#statement.wholeRowTables];
   }
 
   noteColumnsIn(scalar: Scalar): void {

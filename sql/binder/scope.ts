@@ -333,6 +333,16 @@ export class Scope {
     );
   }
 
+  /** Returns the columns that `*` or `qualifier.*` stands for. */
+  starColumns(
+    ctx: BindContext,
+    { qualifier, position }: { readonly qualifier: readonly string[]; readonly position: number },
+  ): readonly ScopeColumn[] {
+    const table = qualifier.length === 0 ? undefined : this.table(ctx, qualifier, position);
+    ctx.usesAllColumns(table === undefined ? this.tables : [table]);
+    return (table ?? this).columns;
+  }
+
   /** Resolves the table in `qualifier.*` or `qualifier.column`. Fails with 42P01 if there is none. */
   table(
     ctx: BindContext,
@@ -403,7 +413,10 @@ export class Scope {
       .filter((column) => isNamed(column, name));
     if (hidden.length > 1) throw ambiguousColumn(name).at(ctx.text, position);
     if (hidden[0] !== undefined || this.parent === undefined) return hidden[0];
-    return this.parent.#unqualified(ctx, name, position);
+    const outer = this.parent.#unqualified(ctx, name, position);
+    // A new column of this level would capture the name.
+    if (outer !== undefined) ctx.usesAllColumns(this.tables);
+    return outer;
   }
 }
 

@@ -76,6 +76,8 @@ export interface PreparedWrite<D> {
   readonly descriptor: D;
   /** True if what transactions have read under the previous version remains valid. */
   readonly keepsReads?: boolean;
+  /** See `NewFence.addsColumns`. */
+  readonly addsColumns?: boolean;
   /** True if the change does not wait for the object's writers. */
   readonly skipsLock?: boolean;
   /** True if the lock of an earlier change to the object protects all that this change reads. */

@@ -215,6 +215,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     {
       descriptor,
       keepsReads = false,
+      addsColumns = false,
       skipsLock: isAsked = false,
       reusesLock = false,
     }: PreparedWrite<D>,
@@ -229,7 +230,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     this.hasNewObject ||= isNew;
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
-    const fence = { tableId, version, keepsReads, skipsLock, reusesLock, isNew };
+    const fence = { tableId, version, keepsReads, addsColumns, skipsLock, reusesLock, isNew };
     yield* wait(txn.bumpFence(fence, lock));
     requireStorable(this.ports.clusterVersion(), before, descriptor);
     const after = yield* withNamedRelations(catalog, descriptor, before);

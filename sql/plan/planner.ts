@@ -29,6 +29,7 @@ import { withRowKeys } from '../binder/changes/current-rows.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
 import { bindQuery, bindTopQuery } from '../binder/queries/query.ts';
 import type { ScopeColumn } from '../binder/scope.ts';
+import { ANY_TABLE } from '../../base/kv/kv-txn.ts';
 import type { TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -310,6 +311,7 @@ function* planQuery(
     columnUses: columnUsesOf(rel, ids, program !== undefined),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitTableIds: noWaitTableIdsOf(rel),
+    wholeRowIds: wholeRowIdsOf(ctx),
     prefersCustomPlan: benefitsFromCustomPlan(scans, outline, read.length),
     classify: program || sample?.parameters ? undefined : uses.classifier(whole, rel, scans),
     isVariant: sample?.parameters !== undefined,
@@ -611,6 +613,7 @@ function* planChange(
     columnUses: columnUsesOf(rel, [], program !== undefined && change.kind !== 'insert'),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitTableIds: noWaitTableIdsOf(rel),
+    wholeRowIds: wholeRowIdsOf(ctx),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans, outline, tables.length),
     classify:
       program || sample?.parameters
@@ -736,4 +739,12 @@ function tablesIn(rel: Rel): TableDescriptor[] {
   });
   const all = new Set([...changed, ...scansIn(rel).flatMap(tablesOf)]);
   return [...all].filter((table) => !isTableOfView(table));
+}
+
+/** The partitions and children of a table are not all known before the statement runs. */
+function wholeRowIdsOf({ wholeRowTables }: BindContext): readonly number[] | undefined {
+  const ids = wholeRowTables
+    .filter((table) => !isTemporary(table))
+    .map((table) => ((table.family?.children.length ?? 0) > 0 ? ANY_TABLE : storageIdOf(table)));
+  return ids.length === 0 ? undefined : [...new Set(ids)];
 }

@@ -155,6 +155,8 @@ export interface Plan {
   readonly drawUses: DrawUses;
   /** Set if the statement locks rows with NOWAIT or SKIP LOCKED. */
   readonly noWaitTableIds: readonly number[] | undefined;
+  /** Set if a new column could change the result. It is the argument of `SessionTxn.dependOnColumns`. */
+  readonly wholeRowIds: readonly number[] | undefined;
   /**
    * Starts the statement. All row changes are complete when this method returns. Returns undefined if the statement was
    * tried as a latest read but needs a snapshot.

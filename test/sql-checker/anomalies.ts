@@ -206,7 +206,7 @@ export const ANOMALIES: readonly Anomaly[] = [
   },
   {
     name: 'a block reads a table without a new column, and writes after a reader that has the column',
-    exception: EXCEPTION.addedColumns,
+    exception: EXCEPTION.definitions,
     create: ROWS,
     script: `
       a: BEGIN
@@ -216,8 +216,7 @@ export const ANOMALIES: readonly Anomaly[] = [
       a: UPDATE u SET n = 1
       a: COMMIT => COMMIT`,
     inPostgres: [],
-    beyondPostgres:
-      'A schema change does not wait for the readers of its table, because reads take no table locks.',
+    isOutside: true,
   },
   {
     name: 'an imported snapshot lacks an acknowledged commit',

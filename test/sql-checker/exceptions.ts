@@ -13,7 +13,6 @@ export const EXCEPTION = {
   missingNames: 'Names that are not found',
   statistics: 'Statistics counters',
   definitions: 'Definitions of functions and roles',
-  addedColumns: 'Columns that are added while a block is open',
   pastReads: 'Reads of the past',
   concurrentRefresh: 'Sources of a concurrent refresh',
   rowCounts: 'Row counts of deferred updates',
@@ -31,8 +30,6 @@ const NOT_NEEDED: Readonly<Partial<Record<Exception, string>>> = {
     'No move scans a system catalog. The pattern `dumps` does so at the stricter levels.',
   [EXCEPTION.statistics]:
     'The theme `functions` reads the counters, but shows only that each call has a result.',
-  [EXCEPTION.addedColumns]:
-    'Where a theme adds a column, only a query that runs alone selects all columns.',
 };
 
 export const ALLOWED: Allowed = new Set(

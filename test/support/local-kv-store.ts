@@ -28,7 +28,12 @@ export interface LocalStore {
   fenceAt(tableId: number, ts: Timestamp): number;
   hasFenceChanged(tableId: number, from: Timestamp, to: Timestamp): boolean;
   /** Returns true if a schema change in (from, to] has invalidated earlier reads of the table. */
-  hasInvalidatedReads(tableId: number, from: Timestamp, to: Timestamp): boolean;
+  hasInvalidatedReads(
+    tableId: number,
+    from: Timestamp,
+    to: Timestamp,
+    wholeRows: readonly number[],
+  ): boolean;
   checkFence(table: TableFence, ts: Timestamp): void;
   install(
     writes: Iterable<readonly [string, Uint8Array | null]>,

@@ -90,6 +90,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #tables = new Set<number>();
   waitCount = 0;
   #guards: readonly Key[] | undefined;
+  #wholeRows: readonly number[] = [];
+  #wholeRowsAtMark = 0;
   #isHeld = false;
   #wasHeldAtMark = false;
   /** The locks in order of acquisition, each with a function that releases it. */
@@ -146,6 +148,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
   pinSnapshot(): Timestamp {
     this.#isExported = true;
     return this.#snapshot();
+  }
+
+  dependOnColumns(tableIds: readonly number[]): void {
+    this.#wholeRows = [...new Set([...this.#wholeRows, ...tableIds])];
   }
 
   guardSnapshot(keys: readonly Key[]): void {
@@ -521,6 +527,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       lockCount: this.#unlocks.length,
       holdsSnapshot: this.#isHeld,
       guards: this.#guards,
+      wholeRowCount: (this.#wholeRowsAtMark = this.#wholeRows.length),
     };
   }
 
@@ -573,6 +580,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.forgetReads(mark);
     this.#lastMark = mark.readCount;
     this.#guards = mark.guards;
+    this.#wholeRows = this.#wholeRows.slice(0, mark.wholeRowCount ?? 0);
     this.#isHeld = this.#wasHeldAtMark = mark.holdsSnapshot === true;
     try {
       if (this.#readTs !== undefined) this.#moveSnapshot();
@@ -617,7 +625,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
     const from = this.#snapshot();
     this.#writes = new LocalWrites(this.#kv, this.#options.txnMaxBytes);
     [this.#reads, this.#statements, this.#tables, this.#lastMark] = [[], [], new Set(), 0];
-    const [isHeld, guards] = [this.#isHeld, this.#guards];
+    const [isHeld, guards, wholeRows] = [this.#isHeld, this.#guards, this.#wholeRows];
+    this.#wholeRows = [];
     this.#guards = undefined;
     this.#isHeld = this.#wasHeldAtMark = false;
     this.#readTs = this.#kv.now();
@@ -625,6 +634,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       keep: () => undefined,
       undo: () => {
         this.#writes = writes;
+        this.#wholeRows = wholeRows;
         [this.#reads, this.#statements, this.#tables, this.#lastMark] = reads;
         this.#isHeld = this.#wasHeldAtMark = isHeld;
         this.#guards = guards;
@@ -705,7 +715,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
           ? undefined
           : this.#writes.planned.get(tableId);
         const isOld = planned !== undefined && planned !== this.#kv.fenceAt(tableId, TS_MAX);
-        if (isOld || this.#kv.hasInvalidatedReads(tableId, from, TS_MAX)) {
+        if (isOld || this.#kv.hasInvalidatedReads(tableId, from, TS_MAX, this.#wholeRows)) {
           throw new ReadConflict();
         }
       }
@@ -857,8 +867,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     }
     for (const tableId of this.#tables) {
       if (this.#writes.fences.has(tableId) || tableId === fresh) continue;
-      if (!this.#kv.hasInvalidatedReads(tableId, from, to)) continue;
-      throw new ReadConflict();
+      const earlier = this.#wholeRows.slice(0, this.#wholeRowsAtMark);
+      if (this.#kv.hasInvalidatedReads(tableId, from, to, earlier)) throw new ReadConflict();
+      if (this.#kv.hasInvalidatedReads(tableId, from, to, this.#wholeRows))
+        throw new KvError('snapshot_moved', 'the statement has to restart');
     }
     this.#readTs = to;
   }

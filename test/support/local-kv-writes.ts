@@ -50,6 +50,7 @@ export class LocalWrites {
     this.fences.set(tableId, {
       ...fence,
       keepsReads: fence.keepsReads && before?.keepsReads !== false,
+      addsColumns: fence.addsColumns === true || before?.addsColumns === true,
     });
     this.#undo.push(() => {
       if (before === undefined) this.fences.delete(tableId);

@@ -34,6 +34,7 @@ import type {
   SessionTxn,
   TableFence,
 } from '../../base/kv/kv-txn.ts';
+import { ANY_TABLE } from '../../base/kv/kv-txn.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
@@ -476,9 +477,15 @@ export class LocalKv implements KvClient, LocalStore {
     return this.#fences.get(tableId)?.some((f) => f.ts > from && f.ts <= to) === true;
   }
 
-  hasInvalidatedReads(tableId: number, from: Timestamp, to: Timestamp): boolean {
+  hasInvalidatedReads(
+    tableId: number,
+    from: Timestamp,
+    to: Timestamp,
+    wholeRows: readonly number[],
+  ): boolean {
     const since = this.#fences.get(tableId)?.filter((f) => f.ts > from && f.ts <= to);
-    return since?.some((fence) => !fence.keepsReads) === true;
+    const isWhole = wholeRows.includes(tableId) || wholeRows.includes(ANY_TABLE);
+    return since?.some((f) => !f.keepsReads || (isWhole && f.addsColumns === true)) === true;
   }
 
   checkFence(table: TableFence, ts: Timestamp): void {

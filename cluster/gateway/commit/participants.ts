@@ -165,6 +165,7 @@ export class Participants {
       notAfter: undefined,
       skipsNotice: false,
       ledIn: undefined,
+      wholeRows: footprint.reads.wholeRows(),
     };
     const participant = { range, prepare };
     if (this.list.length > 0) (this.#others ??= new Map()).set(range, participant);

@@ -646,8 +646,13 @@ export class TxnLocks implements LockRequests, AheadRequests {
     const isChanged = !reply.isRevalidated && !isBroken('TXN-13');
     if (isChanged && footprint.reads.predicateReadsAt(reply.changedKey).length === 0)
       throw this.#txn.movedError(reply.changedKey);
+    // TXN-61: the lock request has not said which tables were read as whole rows.
+    const mayLackColumns =
+      reply.changedKey !== undefined && footprint.reads.wholeRows() !== undefined;
     const isAll =
-      this.#hasSentReads && footprint.reads.spans().every((span) => spanCovers(descriptor, span));
+      this.#hasSentReads &&
+      !mayLackColumns &&
+      footprint.reads.spans().every((span) => spanCovers(descriptor, span));
     return thenMaybe(
       snapshot.advance(reply.hlc, (isAll && !isChanged) || isBroken('TXN-13')),
       (change) => {

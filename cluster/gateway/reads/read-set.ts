@@ -28,6 +28,8 @@ import {
   spanCovers,
 } from '../../../base/span.ts';
 import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
+import { ANY_TABLE } from '../../../base/kv/kv-txn.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { coversOf } from '../../../base/kv/candidate-reads.ts';
 import { indexPrefixOf, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { AttributedRead } from '../../../base/kv/selected-reads.ts';
@@ -82,6 +84,8 @@ interface SkippingScan {
   readonly statement: object | undefined;
 }
 
+const NO_TABLES: readonly number[] = [];
+
 export class ReadSet {
   #statement: object | undefined;
   #spans: Read[] = [];
@@ -110,6 +114,8 @@ export class ReadSet {
   #count = 0;
   #mergedAt = 0;
   tables: number[] = [];
+  /** The tables whose whole rows were read (TXN-61). It may contain `ANY_TABLE`. */
+  wholeRowTables: readonly number[] = NO_TABLES;
   /** True during a copy that reads the past (TXN-48). */
   isReadingPast = false;
   /** The tables that only such copies have used. */
@@ -159,6 +165,20 @@ export class ReadSet {
 
   get skippingScans(): readonly CandidateReads[] | undefined {
     return this.#skipping && [...this.#skipping.keys()];
+  }
+
+  addWholeRows(tableIds: readonly number[]): void {
+    const known = this.wholeRowTables;
+    if (known.length === 0) this.wholeRowTables = tableIds;
+    else if (!tableIds.every((id) => known.includes(id)))
+      this.wholeRowTables = [...new Set([...known, ...tableIds])];
+  }
+
+  /** Returns the tables in which a new column invalidates the reads, or undefined if there are none. */
+  wholeRows(): readonly number[] | undefined {
+    const ids = this.wholeRowTables;
+    if (ids.length === 0 || isBroken('TXN-61')) return undefined;
+    return ids.includes(ANY_TABLE) ? this.tables.slice() : ids;
   }
 
   addTable(tableId: number): void {

@@ -3,6 +3,7 @@ import { type ReadSelection, selectReads } from '../../../base/kv/selected-reads
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { RevalidateRequest } from '../../protocol/requests.ts';
 import { PARALLEL_RANGES_MAX, byRange, placeSpan } from '../routing/by-range.ts';
 import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
@@ -29,7 +30,7 @@ export async function revalidate(
   spans: readonly Span[],
   from: Timestamp,
   to: Timestamp,
-  looksBack?: boolean,
+  { looksBack, wholeRows }: Pick<RevalidateRequest, 'looksBack' | 'wholeRows'> = {},
 ): Promise<Change | undefined> {
   const { router, readLeases } = txn.services;
   let change: Change | undefined;
@@ -37,7 +38,14 @@ export async function revalidate(
     if (change !== undefined) return true;
     // TXN-38: a table that all gateways read must not cost its leader a request for every snapshot that moves.
     if (from < to && readLeases.covers(range, here, from, to)) return true;
-    const request = { kind: 'revalidate', spans: here, fromTs: from, toTs: to, looksBack } as const;
+    const request = {
+      kind: 'revalidate',
+      spans: here,
+      fromTs: from,
+      toTs: to,
+      looksBack,
+      wholeRows,
+    } as const;
     const reply = await router.send(range, request, txn.sendOptions());
     txn.check(reply);
     if (reply.kind === 'tooOld') change = { key: undefined };
@@ -62,7 +70,8 @@ export async function revalidateReads(
           grants.keysUpTo(count, withClaims),
         )
       : reads.spans();
-    const change = await revalidate(txn, spans, from, to, selection && true);
+    const how = selection ? { looksBack: true } : { wholeRows: reads.wholeRows() };
+    const change = await revalidate(txn, spans, from, to, how);
     if (change === undefined || round === PREDICATE_ROUNDS_MAX.value) return change;
     if (!(await tryPredicateReads(txn, change.key, from))) return change;
   }

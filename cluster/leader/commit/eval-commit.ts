@@ -273,6 +273,10 @@ function checkPreconditions({
     const foundVersion = replica.fences.newest(tableId);
     if (foundVersion !== version) return { kind: 'schemaMismatch', tableId, foundVersion };
   }
+  if (
+    replica.fences.firstWidened(commit.wholeRows, commit.fences, snapshot ?? TS_ZERO) !== undefined
+  )
+    return readConflict(undefined);
   if (after === undefined || isAlreadyInLog(replica, leader, after)) return undefined;
   reached('row program: the previous pipelined statement was not proposed');
   return ELSEWHERE;

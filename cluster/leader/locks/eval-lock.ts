@@ -463,7 +463,9 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     const same = validateReads(job, reads, fences);
     if (isPromise(same)) return readAgainAfterDisk(same, job, freezes);
     isRevalidated = same;
+    const widened = replica.fences.firstWidened(fences, fences, request.readTs);
     if (!same) changedKey = changedKeyOf(replica, reads, request.readTs);
+    else if (widened !== undefined) changedKey = replica.fences.keyOf(widened);
   }
   const { txnId } = request;
   for (let i = 0; i < request.fenceLocks.length; i++) {

@@ -119,7 +119,8 @@ export function revalidate(
   if (blocked !== undefined) return blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
   leader.recentReads?.noteSpans(request.spans, toTs);
-  const same = areUnchanged(replica, { reads, fences }, fromTs);
+  const isWidened = replica.fences.firstWidened(request.wholeRows, fences, fromTs) !== undefined;
+  const same = !isWidened && areUnchanged(replica, { reads, fences }, fromTs);
   const reply = thenMaybe(same, (isSame) => {
     const holds = isSame && rowsExistAt(replica.host.mvcc, request.spans, toTs);
     return thenMaybe(holds, (isValid): RangeReply => {

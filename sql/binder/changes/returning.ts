@@ -84,11 +84,11 @@ function bindItem(binder: ExpressionBinder, item: SelectItem): readonly Output[]
     const source = expr.kind === 'column ref' ? scope.find(ctx, expr) : undefined;
     return [{ name: alias ?? outputName(expr), value, source }];
   }
-  const { qualifier, position } = item;
+  const { qualifier } = item;
   const row = qualifier.length === 0 ? undefined : rowVariable(ctx, scope, qualifier);
   if (row !== undefined)
     return fieldsOf(row.type).map(({ name }, i) => ({ name, value: fieldAt(row, i) }));
-  const { columns } = qualifier.length === 0 ? scope : scope.table(ctx, qualifier, position);
+  const columns = scope.starColumns(ctx, item);
   ctx.notes?.star(item, columns, scope);
   for (const { column } of columns) ctx.uses(column);
   return columns.map((source) => ({ name: source.name, value: valueOf(source), source }));

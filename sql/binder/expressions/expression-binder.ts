@@ -205,7 +205,7 @@ export class ExpressionBinder implements ExprBinder {
       case 'star ref':
         return (
           rowVariable(ctx, this.scope, expr.qualifier) ??
-          bindWholeRow(this.scope.table(ctx, expr.qualifier, expr.position), expr.position)
+          bindWholeRow(ctx, this.scope.table(ctx, expr.qualifier, expr.position), expr.position)
         );
       case 'field':
         return bindField(this, expr);

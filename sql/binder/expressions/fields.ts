@@ -20,7 +20,7 @@ export function bindColumnRef(binder: ExprBinder, ref: ColumnRef, written: Expr 
   if (found !== undefined) return found.value ?? { ...columnScalar(found.column), position };
   const isWhole = parts.length === 1;
   const table = scope.table(ctx, isWhole ? parts : parts.slice(0, -1), position);
-  const scalar = bindWholeRow(table, position);
+  const scalar = bindWholeRow(ctx, table, position);
   // A whole-row reference needs privileges on all columns, but does not keep any of them from being dropped.
   ctx.noteColumnsIn(scalar);
   if (isWhole) return scalar;

@@ -35,7 +35,8 @@ export function rowOf(fields: readonly RecordField[], values: readonly Scalar[])
  * Binds a whole-row reference, which is a table name used as a value. For a scalar function in FROM, the name refers to
  * the function's value.
  */
-export function bindWholeRow(table: ScopeTable, position: number): Scalar {
+export function bindWholeRow(ctx: BindContext, table: ScopeTable, position: number): Scalar {
+  ctx.usesAllColumns([table]);
   const columns = table.wholeRow ?? table.columns;
   const values = columns.map(
     ({ column, value }): Scalar => value ?? { ...columnScalar(column), position },
@@ -75,7 +76,8 @@ export function expandedFields(binder: ExprBinder, expr: Expr): readonly Placed[
   const { ctx, scope } = binder;
   const ofTable = (): Scalar => {
     const table = scope.table(ctx, expr.qualifier, position);
-    return bindWholeRow({ ...table, relation: undefined, wholeRow: undefined }, position);
+    ctx.usesAllColumns([table]);
+    return bindWholeRow(ctx, { ...table, relation: undefined, wholeRow: undefined }, position);
   };
   const row = rowVariable(ctx, scope, expr.qualifier) ?? ofTable();
   if (row.type.name !== 'record') return [{ scalar: row, position }];

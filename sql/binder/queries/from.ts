@@ -469,6 +469,7 @@ function bindJoin(
   const both = combine(left, right, joinKind);
   const names = join.natural ? commonNames(left, right) : join.using;
   if (join.natural) {
+    ctx.usesAllColumns(both.tables);
     ctx.notes?.naturalJoin(
       join,
       names.map(({ name }) => name),

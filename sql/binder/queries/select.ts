@@ -272,14 +272,11 @@ class SelectBinder {
         return { name, expr: fieldAt(row, i), position, source: undefined };
       });
     }
-    const isAll = qualifier.length === 0;
-    if (isAll && this.#select.from.length === 0) {
+    if (qualifier.length === 0 && this.#select.from.length === 0) {
       const message = 'SELECT * with no tables specified is not valid';
       throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, position);
     }
-    const columns = isAll
-      ? this.#scope.columns
-      : this.#scope.table(ctx, qualifier, position).columns;
+    const columns = this.#scope.starColumns(ctx, star);
     for (const { column } of columns) ctx.uses(column);
     ctx.notes?.star(star, columns, this.#scope);
     return columns.map((source) => ({
@@ -321,7 +318,9 @@ class SelectBinder {
     const { columns, tables } = this.#scope;
     const hasName = (column: ScopeColumn): boolean => isNamed(column, name);
     const isInput = columns.some(hasName) || tables.some(({ hidden }) => hidden?.some(hasName));
-    return isInput ? undefined : this.#named(items, name, 'GROUP BY', expr.position);
+    if (isInput) return undefined;
+    this.#ctx.usesAllColumns(tables);
+    return this.#named(items, name, 'GROUP BY', expr.position);
   }
 
   #refuseAggregate({ expr }: Item): Scalar {

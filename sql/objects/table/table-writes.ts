@@ -47,7 +47,9 @@ export function* beforeTableWrite(
   if (before.analyses?.count === table.analyses?.count) yield* lockIfPartitioned(editor, before);
   // A change in an inheritance tree may read the rows of other tables, which this table's lock does not protect.
   const reusesLock = before.family === undefined && table.family === undefined;
-  return { descriptor: table, keepsReads: onlyAdds(before, table), skipsLock, reusesLock };
+  const keepsReads = onlyAdds(before, table);
+  const addsColumns = table.columns.length > before.columns.length;
+  return { descriptor: table, keepsReads, addsColumns, skipsLock, reusesLock };
 }
 
 export function* afterTableWrite(

@@ -17,7 +17,7 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import type { NestedRows, NestedStatement, Outcome } from '../../routines/host.ts';
 import type { Row } from '../../types/datum.ts';
 import { executionOf } from '../run/execution.ts';
-import { checkReadOnly, openPlan, shareParents } from '../run/open-plan.ts';
+import { noteDependencies, checkReadOnly, openPlan, shareParents } from '../run/open-plan.ts';
 import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
 import type { Job } from '../run/job.ts';
 import type { RowStream } from '../run/row-stream.ts';
@@ -238,6 +238,7 @@ class NestedRun implements DataStatement<NestedRows> {
     // Only the transaction has the revisions.
     const lacksRevision = reads !== undefined && program?.kind === 'read' && program.readsRevision;
     if (program === undefined || isOff || lacksRevision) return this.#byOperators(plan);
+    noteDependencies(ctx, plan);
     const { parameters } = this.#statement;
     const isOneOfMany = this.#isOneOfMany;
     const frame = programFrame(executionOf(ctx, { parameters, evalContext, isOneOfMany }));

@@ -68,6 +68,7 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
   const facts = ctx.statement?.facts;
   if (facts !== undefined) facts.hasEffects ||= !plan.isReadOnly || plan.calls !== 'nothing';
   if (ctx.block?.copies !== undefined) notePlanAfterCopy(ctx.block, plan);
+  noteDependencies(ctx, plan);
   // A cursor goes on reading during later statements, and a routine's query may be a cursor.
   const { isInRoutine } = ctx;
   const isOwn = !isSuspending && !isInRoutine;
@@ -81,6 +82,11 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
   }
   ctx.block?.drawOrder.uses.add(plan.columnUses, statement);
   if (statement !== undefined) statement.isPure ??= plan.drawUses.isPure;
+}
+
+/** Records what the plan depends on, other than the keys that it reads. */
+export function noteDependencies(ctx: SessionContext, plan: Plan): void {
+  if (plan.wholeRowIds !== undefined) ctx.block?.txn.dependOnColumns(plan.wholeRowIds);
 }
 
 /** Locks the partitioned tables that the plan writes through. That must precede its row locks (RANGE-8). */

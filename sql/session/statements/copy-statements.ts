@@ -4,6 +4,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Descriptor, TableDescriptor, ColumnDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
@@ -414,6 +415,7 @@ function* copySource(
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, { hint });
     }
     if (ctx.block?.isExplicit === true) yield* takeTurn(ctx, [table]);
+    if (statement.columns.length === 0) ctx.block?.txn.dependOnColumns([storageIdOf(table)]);
     const names = ordinals.map((ordinal) => table.columns[ordinal]?.name ?? '');
     // Use a query, because a plain table scan neither applies policies nor looks up the names of `reg*` values.
     if (isFilteredForSession(ctx, table) || table.columns.some(({ type }) => isReg(type))) {

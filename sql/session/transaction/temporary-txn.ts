@@ -318,6 +318,10 @@ export class TemporaryTxn implements SessionTxn {
     this.#txn.guardSnapshot(keys);
   }
 
+  dependOnColumns(tableIds: readonly number[]): void {
+    this.#txn.dependOnColumns(tableIds);
+  }
+
   holdSnapshot(): void {
     this.#txn.holdSnapshot();
   }
