@@ -136,6 +136,7 @@ export const RULES = [
   'TXN-54',
   'TXN-60',
   'TXN-61',
+  'TXN-62',
   'TXN-44',
   'TXN-47',
   'XID-1',

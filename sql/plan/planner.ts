@@ -312,6 +312,7 @@ function* planQuery(
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitTableIds: noWaitTableIdsOf(rel),
     wholeRowIds: wholeRowIdsOf(ctx),
+    materializedIds: materializedIdsOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans, outline, read.length),
     classify: program || sample?.parameters ? undefined : uses.classifier(whole, rel, scans),
     isVariant: sample?.parameters !== undefined,
@@ -614,6 +615,7 @@ function* planChange(
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitTableIds: noWaitTableIdsOf(rel),
     wholeRowIds: wholeRowIdsOf(ctx),
+    materializedIds: materializedIdsOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans, outline, tables.length),
     classify:
       program || sample?.parameters
@@ -747,4 +749,11 @@ function wholeRowIdsOf({ wholeRowTables }: BindContext): readonly number[] | und
     .filter((table) => !isTemporary(table))
     .map((table) => ((table.family?.children.length ?? 0) > 0 ? ANY_TABLE : storageIdOf(table)));
   return ids.length === 0 ? undefined : [...new Set(ids)];
+}
+
+function materializedIdsOf(rel: Rel): readonly number[] | undefined {
+  const ids = scansIn(rel)
+    .filter(({ table, asOf }) => asOf === undefined && materializedOf(table) !== undefined)
+    .map(({ table }) => storageIdOf(table));
+  return ids.length === 0 ? undefined : ids;
 }

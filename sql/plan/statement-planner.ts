@@ -157,6 +157,8 @@ export interface Plan {
   readonly noWaitTableIds: readonly number[] | undefined;
   /** Set if a new column could change the result. It is the argument of `SessionTxn.dependOnColumns`. */
   readonly wholeRowIds: readonly number[] | undefined;
+  /** The storage ids of the materialized views that it scans without AS OF SYSTEM TIME, if there are any. */
+  readonly materializedIds: readonly number[] | undefined;
   /**
    * Starts the statement. All row changes are complete when this method returns. Returns undefined if the statement was
    * tried as a latest read but needs a snapshot.

@@ -222,6 +222,7 @@ it('a copy reserves all rows that a join can add to the filter of a scan', async
 
 it.each([
   ['BEGIN', ''],
+  ['BEGIN', 'CONCURRENTLY'],
   [SERIALIZABLE, ''],
   [SERIALIZABLE, 'CONCURRENTLY'],
 ])('a writer that consults the view is ordered with %s; REFRESH %s', async (begin, how) => {

@@ -22,7 +22,7 @@ export interface Anomaly {
   readonly inPostgres: readonly Level[];
   /** Why Quorate permits the anomaly at a level at which PostgreSQL does not. */
   readonly beyondPostgres?: string;
-  /** The script marks a limit of the exception, so neither database permits its anomaly. */
+  /** The script marks a limit of the exception, so Quorate does not permit its anomaly. */
   readonly isOutside?: boolean;
 }
 
@@ -236,6 +236,20 @@ export const ANOMALIES: readonly Anomaly[] = [
     exception: EXCEPTION.concurrentRefresh,
     create: VIEW,
     script: refreshSkew('CONCURRENTLY'),
+    inPostgres: BELOW_SERIALIZABLE,
+    isOutside: true,
+  },
+  {
+    name: 'a query sees the old view beside a row that the concurrent refresh lacks',
+    exception: EXCEPTION.concurrentRefresh,
+    create: VIEW,
+    script: `
+      a: BEGIN
+      a: REFRESH MATERIALIZED VIEW CONCURRENTLY v
+      b: INSERT INTO t VALUES (4, 0)
+      b: SELECT n || ' ' || (SELECT count(*) FROM t) FROM v => 2 4
+      a: COMMIT => COMMIT
+      a: SELECT n FROM v => 3`,
     inPostgres: BELOW_SERIALIZABLE,
   },
   {

@@ -26,7 +26,7 @@ const REFRESH = /REFRESH MATERIALIZED VIEW (CONCURRENTLY )?(\w+)/;
 
 /**
  * Returns the copies that may read the past, grouped by the snapshot that they must share. Below REPEATABLE READ, an
- * advisory lock or another write can move the snapshot.
+ * advisory lock, another write or a concurrent refresh can move the snapshot.
  */
 export function pastReadsOf(
   txn: Txn,
@@ -37,9 +37,10 @@ export function pastReadsOf(
   const groups: Step[][] = [[]];
   for (const step of steps) {
     const { effect, lock } = step.statement;
-    if (readsThePast(step, txn, round, allowed)) groups.at(-1)?.push(step);
-    else if (txn.level === 'READ COMMITTED' && (effect !== 'none' || lock !== undefined))
-      groups.push([]);
+    const isPast = readsThePast(step, txn, round, allowed);
+    const mayMove = isPast ? !isHistorical(txn, round) : effect !== 'none' || lock !== undefined;
+    if (mayMove && txn.level === 'READ COMMITTED') groups.push([]);
+    if (isPast) groups.at(-1)?.push(step);
   }
   return groups.filter((group) => group.length > 0);
 }
@@ -54,8 +55,11 @@ function readsThePast(
   const isConcurrent = REFRESH.exec(statement.sql)?.[1] !== undefined;
   if (isConcurrent && txn.level !== 'SERIALIZABLE' && allowed.has(EXCEPTION.concurrentRefresh))
     return true;
-  const isAsked = round.sessions[txn.session]?.tuning.includes(HISTORICAL_COPIES) === true;
-  return isAsked && allowed.has(EXCEPTION.pastReads);
+  return isHistorical(txn, round) && allowed.has(EXCEPTION.pastReads);
+}
+
+function isHistorical({ session }: Txn, { sessions }: Round): boolean {
+  return sessions[session]?.tuning.includes(HISTORICAL_COPIES) === true;
 }
 
 /** Returns the snapshots that remain usable after `txn`. A refresh never replaces a newer snapshot with an older one. */

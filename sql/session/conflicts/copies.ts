@@ -7,7 +7,8 @@
  *
  * - The transaction changes only its new relations, so it is ordered at its snapshot. Only a statement that is a whole
  *   transaction can know that in advance. Any other finds out at its commit.
- * - The copy *reads the past*, which is outside the guarantee: see `readsPast`.
+ * - The copy *reads the past*, which is outside the guarantee: see `readsPast`. A concurrent refresh does so by default,
+ *   but is still ordered with the transactions that read its view and write (view-readers.ts).
  */
 import { must } from '../../../base/assert.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
@@ -19,8 +20,11 @@ import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { CopyState } from './copy-state.ts';
 import { reserveAllReads } from './only-run.ts';
+import { readReaderMarkers } from './view-readers.ts';
 
-type CopyContext = SessionWith<'block' | 'reruns' | 'routines' | 'settings' | 'statement' | 'time'>;
+type CopyContext = SessionWith<
+  'block' | 'reruns' | 'routines' | 'settings' | 'shared.kv' | 'signal' | 'statement' | 'time'
+>;
 
 /** A copy of the kind `mixed` also changes or locks rows of older tables. */
 export type CopyKind = 'new table' | 'refresh' | 'concurrent refresh' | 'mixed';
@@ -56,8 +60,29 @@ export function copyKindOf({ block }: SessionWith<'block'>, plan: Plan): CopyKin
   return targets.every(isNew) ? 'new table' : 'mixed';
 }
 
-/** Runs the query of a copy, and writes its rows. */
-export function* asCopy<T>(ctx: CopyContext, kind: CopyKind, fill: Steps<T>): Steps<T> {
+/** Records the materialized views that a plan reads (TXN-62). A copy that was asked to read the past has none. */
+export function noteReadViews(
+  ctx: SessionWith<'block' | 'settings'>,
+  plan: Plan,
+  ids: readonly number[],
+): void {
+  const { block, settings } = ctx;
+  if (block === undefined) return;
+  if (
+    settings.config.hasHistoricalCopies &&
+    (block.copies?.isReadingPast === true || copyKindOf(ctx, plan) === 'new table')
+  )
+    return;
+  for (const id of ids) block.noteReadView(id);
+}
+
+/** Runs the query of a copy, and writes its rows. A concurrent refresh must pass its `view`. */
+export function* asCopy<T>(
+  ctx: CopyContext,
+  kind: CopyKind,
+  fill: Steps<T>,
+  view?: TableDescriptor,
+): Steps<T> {
   const { reruns, routines, settings } = ctx;
   const block = must(ctx.block);
   const copies = copiesOf(block);
@@ -68,9 +93,11 @@ export function* asCopy<T>(ctx: CopyContext, kind: CopyKind, fill: Steps<T>): St
   const isAlone = reruns.isAlone && !block.isExplicit && block.isFresh && !routines.isRunning;
   const isPast = readsPast(ctx, kind);
   const isAtSnapshot = kind === 'new table' && settings.config.backdatesCommits && !reruns.isRerun;
-  copies.isUnreserved = isAlone && (isPast || isAtSnapshot);
+  const isAskedPast = isPast && settings.config.hasHistoricalCopies;
+  copies.isUnreserved = isAlone && (isAskedPast || isAtSnapshot);
   if (!isPast) copies.releaseSnapshot(block.txn);
   if (!copies.isUnreserved && !block.isReadOnly) yield* reserveReads(block);
+  if (isPast && !isAskedPast) yield* readReaderMarkers(ctx, block, must(view));
   return yield* isPast ? inThePast(ctx, block, fill) : fill;
 }
 
@@ -128,5 +155,8 @@ export function forgetSources(
   }
   for (let write = writes; write !== undefined; write = write.previous)
     if (write.id === undefined || !newIds.has(write.id)) return;
+  // The transaction has written reader markers in these views, so it must not forget that it has read them.
+  for (const id of block.readViewIds ?? [])
+    if (block.copies?.targetIds.has(id) !== true) newIds.add(id);
   txn.sources.forgetAll(newIds);
 }

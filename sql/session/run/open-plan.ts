@@ -27,7 +27,13 @@ import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import type { Horizon } from '../conflicts/block-statement.ts';
 import { checkFailure, checkStatement } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
-import { asCopy, copyKindOf, notePlanAfterCopy, reserveReads } from '../conflicts/copies.ts';
+import {
+  asCopy,
+  copyKindOf,
+  notePlanAfterCopy,
+  noteReadViews,
+  reserveReads,
+} from '../conflicts/copies.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
 import { beginOnlyRun, needsOnlyRun } from '../conflicts/only-run.ts';
 
@@ -87,6 +93,7 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
 /** Records what the plan depends on, other than the keys that it reads. */
 export function noteDependencies(ctx: SessionContext, plan: Plan): void {
   if (plan.wholeRowIds !== undefined) ctx.block?.txn.dependOnColumns(plan.wholeRowIds);
+  if (plan.materializedIds !== undefined) noteReadViews(ctx, plan, plan.materializedIds);
 }
 
 /** Locks the partitioned tables that the plan writes through. That must precede its row locks (RANGE-8). */

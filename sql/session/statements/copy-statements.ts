@@ -416,6 +416,7 @@ function* copySource(
     }
     if (ctx.block?.isExplicit === true) yield* takeTurn(ctx, [table]);
     if (statement.columns.length === 0) ctx.block?.txn.dependOnColumns([storageIdOf(table)]);
+    if (materializedOf(table) !== undefined) ctx.block?.noteReadView(storageIdOf(table));
     const names = ordinals.map((ordinal) => table.columns[ordinal]?.name ?? '');
     // Use a query, because a plain table scan neither applies policies nor looks up the names of `reg*` values.
     if (isFilteredForSession(ctx, table) || table.columns.some(({ type }) => isReg(type))) {

@@ -55,7 +55,7 @@ export function* runMaterialized(
   const mayRenew = ownsDraws(ctx);
   const fill = (target: TableDescriptor): Steps<number> => {
     const writing = writeRows(ctx, planned, { view: target, mode, write });
-    return asCopy(ctx, kind, checkingFill(ctx, writing, target, mayRenew));
+    return asCopy(ctx, kind, checkingFill(ctx, writing, target, mayRenew), target);
   };
   const count = view && (yield* writeAsOwner(ctx, view, () => fill(view)));
   // A stored query can get the transaction's time only from the clock.

@@ -38,6 +38,7 @@ import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { forgetSources } from '../conflicts/copies.ts';
+import { writeReaderMarkers } from '../conflicts/view-readers.ts';
 import { isOfTransaction } from '../state/session-portals.ts';
 import { isAbort } from '../../../base/kv/kv-errors.ts';
 
@@ -305,6 +306,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block);
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
+    if (block.readViewIds !== undefined) yield* writeReaderMarkers(block, block.readViewIds);
     if (block.copies !== undefined) forgetSources(ctx, block);
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));
     if (ctx.notifications.count > 0) yield* ctx.notifications.beforeCommit();

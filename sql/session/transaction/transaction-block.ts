@@ -93,6 +93,8 @@ export class TransactionBlock {
   changes: TransactionChanges;
   /** Set once the block fills a new table or a materialized view. */
   copies: CopyState | undefined;
+  /** In the outermost block, the storage ids of the materialized views that it has read. */
+  readViewIds: Set<number> | undefined;
   /** True once a plan that writes or locks rows of the cluster has started. */
   hasOpenedChange = false;
   /** True once it has asked its transaction to reserve all reads, as a rerun or an only run (TXN-43). */
@@ -335,6 +337,10 @@ export class TransactionBlock {
     const { isExplicit, isReadOnly } = this;
     const savepoints = this.#savepoints.length === 0 ? NO_SAVEPOINTS : [...this.#savepoints];
     return { isExplicit, isReadOnly, savepoints };
+  }
+
+  noteReadView(storageId: number): void {
+    (this.outermost.readViewIds ??= new Set()).add(storageId);
   }
 
   /**
