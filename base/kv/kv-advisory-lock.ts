@@ -3,8 +3,8 @@
  * and survives a change of range leader.
  *
  * A lock ends when it is released, when its session's node dies, or when that node is partitioned from the majority for
- * so long that the others consider it dead. In the last case, `onLost` is called before any other session can acquire
- * the lock.
+ * so long that the others consider it dead. In the last case, `onLost` is called, and the transactions of its group
+ * cannot commit once another session has acquired the lock.
  */
 import type { LockGroup } from '../lock-group.ts';
 import type { LockWait } from './kv-txn.ts';
@@ -50,7 +50,10 @@ export interface KvAdvisoryLock {
   acquire(strength: AdvisoryLockStrength, how: AdvisoryLockWait): Promise<void>;
   /** Downgrades the lock from `update` to `share`. */
   downgrade(): Promise<void>;
-  /** Releases the lock, and resolves once other sessions can acquire it. Never rejects. A pending `acquire` fails. */
+  /**
+   * Releases the lock, and resolves once other sessions can acquire it. Never rejects. A pending `acquire` fails. If a
+   * commit of its group is still undecided, it resolves at once, and the release follows that decision.
+   */
   release(): Promise<void>;
 }
 

@@ -20,6 +20,7 @@ import type { Timestamp } from '../timestamp.ts';
 import type { Shortcuts } from '../shortcuts.ts';
 import type { LockQueue } from './lock-queue.ts';
 import type { HeldAdvisoryLock, AdvisoryLockOptions, KvAdvisoryLock } from './kv-advisory-lock.ts';
+import type { KvError } from './kv-errors.ts';
 import type { LockGroup } from '../lock-group.ts';
 import type { FeedOptions, KvFeed } from './kv-feed.ts';
 import type {
@@ -225,6 +226,11 @@ export interface KvClient {
    * such locks does anything.
    */
   checkAdvisoryLocks(): void;
+  /**
+   * Checks that the session has not lost an advisory lock, as a commit with writes does. Resolves to the error if it has.
+   * The session may release the locks without waiting for the result.
+   */
+  verifyAdvisoryLocks(group: LockGroup): Promise<KvError | undefined> | undefined;
   /** Lists all advisory locks held in the cluster. */
   listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]>;
 

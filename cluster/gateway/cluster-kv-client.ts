@@ -38,6 +38,7 @@ import { atKey, describeAt, unlessMoved } from './routing/by-range.ts';
 import type { ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import type { SendableRequest } from '../protocol/request-traits.ts';
+import { holderOf } from './locks/advisory-lock-holder.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockAnnouncer } from './locks/advisory-lock-announcer.ts';
 import { AdvisoryLockRestorer } from './locks/advisory-lock-restorer.ts';
@@ -432,6 +433,10 @@ export class ClusterKvClient implements KvClient {
 
   checkAdvisoryLocks(): void {
     this.#services.advisoryLocks.check();
+  }
+
+  verifyAdvisoryLocks(group: LockGroup): Promise<KvError | undefined> | undefined {
+    return holderOf(group)?.verify();
   }
 
   listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]> {

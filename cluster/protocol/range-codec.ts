@@ -205,6 +205,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     timeoutMs: MILLISECONDS,
     program: PROGRAM,
     ticket: optional(FLOAT),
+    requiredKeys: trailing(KEYS),
   },
   stage: { ...OF_ATTEMPT, part: UINT, chunk: BYTES },
   resolve: { ...OF_ATTEMPT, anchor: KEY, span: SPAN, commitTs: TS },

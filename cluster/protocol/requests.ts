@@ -302,6 +302,8 @@ export interface RunRequest extends Routed {
   readonly acceptsEarlyReply?: boolean | undefined;
   /** Names the relayed gather that the gateway has started for this request (CLOCK-7). */
   readonly ticket?: number | undefined;
+  /** Keys of the range that must exist at the commit (ADVISORY-4). They are sent from `SAFE_DEFAULTS_VERSION` on. */
+  readonly requiredKeys?: readonly Key[] | undefined;
 }
 
 /**

@@ -207,6 +207,10 @@ export class LocalKv implements KvClient, LocalStore {
     return this.nodeId;
   }
 
+  verifyAdvisoryLocks(): undefined {
+    return undefined;
+  }
+
   checkAdvisoryLocks(): void {
     // A single node cannot be partitioned, so it never loses its advisory locks.
   }

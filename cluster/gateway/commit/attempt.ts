@@ -22,6 +22,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import { filtered } from '../../../base/short-list.ts';
+import { holderOf } from '../locks/advisory-lock-holder.ts';
 import { describeAt } from '../routing/by-range.ts';
 import { meterRound } from '../routing/metering.ts';
 import type { AttemptPlan, Participant, PreparingTxn } from './participants.ts';
@@ -86,7 +87,8 @@ export function attemptCommit(
   if (list.length > 1) anchor.prepare.participants = attempt.spans;
 
   const votesAlone = list.length === 1 && !txn.footprint.writes.isLarge;
-  return votesAlone ? voteLast(txn, attempt, anchor) : collectVotes(txn, attempt, last);
+  const voting = votesAlone ? voteLast(txn, attempt, anchor) : collectVotes(txn, attempt, last);
+  return holderOf(txn.options.group)?.watch(voting, plan.attemptId, attempt.anchor) ?? voting;
 }
 
 interface Voting extends Attempt {

@@ -8,6 +8,7 @@
  *   an older prepare record has read a key         wait for it, and repeat with the same age (TXN-14)
  *   a large commit covers a key                    the same
  *   a large commit was aborted without a conflict  repeat, which is cheaper than running the statements again
+ *   the proof of an advisory lock is missing       read it, and repeat if it exists (ADVISORY-4)
  *   a written key is reserved                      repeat when the holder has ended (TXN-22)
  *   a read lease has ended                         ask all ranges for their votes (TXN-38)
  *   an assumption may be wrong                     confirm it (assumptions.ts)
@@ -25,6 +26,7 @@ import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { type Timestamp, addMs } from '../../../base/timestamp.ts';
 import { tryPredicateReads } from '../reads/revalidation.ts';
+import { holderOf } from '../locks/advisory-lock-holder.ts';
 import type { TableLocks } from '../locks/table-locks.ts';
 import { attemptCommit } from './attempt.ts';
 import type { AttemptPlan } from './participants.ts';
@@ -119,6 +121,7 @@ async function applyRemedy(
   refusals.push(reason);
   const mayRepeat = repeats < (isLarge && reason !== 'lookup' ? LARGE_REPEATS_MAX : REPEATS_MAX);
   const isTransient = TRANSIENT.has(reason) || (reason === 'aborted' && isLarge);
+  const holder = holderOf(txn.options.group);
   const suspect = footprint.assumptions.find((each) => each.mayHaveCaused(refusal));
   history.backdated =
     commitAt === undefined && refusal.backdateTo !== undefined ? refusal : undefined;
@@ -126,7 +129,12 @@ async function applyRemedy(
 
   // The prepare records of the refused attempt would block the next one, and the locks that confirm an assumption.
   if (history.backdated !== undefined) await txn.aborting;
-  else if (isTransient && mayRepeat) {
+  else if (holder?.hasProof(refusal.key) === true && mayRepeat) {
+    await txn.aborting;
+    // The leader may not have applied a new proof yet, or its deletion may have been aborted.
+    const lost = await holder.verify();
+    if (lost !== undefined) throw lost;
+  } else if (isTransient && mayRepeat) {
     if (reason === 'moved') reached('commit: regrouped after a split');
     await txn.aborting;
     if (reason === 'blocked') await waitForBlocker(txn, refusal, repeats);

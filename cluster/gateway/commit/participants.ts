@@ -3,7 +3,13 @@ import type { FilteredRead } from '../../../base/kv/read-filter.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { TABLES_SPAN, isConstraintLockKey, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
+import {
+  KEY_MAX,
+  KEY_MIN,
+  existenceCheckOf,
+  spanContains,
+  spansOverlap,
+} from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
 import { appended, filtered } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -13,6 +19,7 @@ import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { ReadSet } from '../reads/read-set.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 import type { TxnFences } from '../txn-fences.ts';
+import { holderOf } from '../locks/advisory-lock-holder.ts';
 import type { Grants } from '../locks/grants.ts';
 
 export type PreparingTxn = TxnContext<'router' | 'commits' | 'readLeases'> & {
@@ -67,6 +74,9 @@ export class Participants {
         if (writes.touches(range)) this.#of(range);
     } else this.#addWrites(writes.list());
     this.#addReads(reads.spans());
+    const holder = holderOf(txn.options.group);
+    // ADVISORY-4: the session must still own its advisory locks.
+    if (holder !== undefined) for (const key of holder.proofs) this.#addRead(existenceCheckOf(key));
     for (let i = 0; i < plan.lockedKeys.length; i++) {
       const key = plan.lockedKeys[i] as Key;
       this.at(key).lockedKeys.push(key);

@@ -83,7 +83,7 @@ export class AdvisoryLockAnnouncer {
   #registration: Registration | undefined;
   #registering: Promise<void> | undefined;
   /** The ended registrations whose records are being removed. */
-  readonly #removing = new Set<TxnId>();
+  readonly #removing = new Map<TxnId, Promise<boolean>>();
 
   constructor(services: Services, records: AdvisoryLockRecords) {
     this.#services = services;
@@ -251,7 +251,9 @@ export class AdvisoryLockAnnouncer {
     const rivals = await transport.ask(txnNode(registration), MESSAGES.holdRivals, question);
     if (rivals !== undefined && rivals !== null) return rivals;
     if (rivals === undefined && !(await this.#hasEnded(registration))) return [registration];
-    void this.#remove(registration);
+    // ADVISORY-4: the registration's sessions can commit until it is removed.
+    if (!isBroken('ADVISORY-4 removal') && !(await this.#remove(registration)))
+      throw partitionedError();
     return [];
   }
 
@@ -320,6 +322,8 @@ export class AdvisoryLockAnnouncer {
     if (registration?.locks.size !== 0) return;
     this.#registration = undefined;
     this.#services.advisoryLocks.leave(registration.id);
+    // It has no locks, so the witnesses need not wait for the removal, which may fail while the cluster stops.
+    this.#castWithdrawal({ registration: registration.id, number: null });
     await this.#remove(registration.id);
   }
 
@@ -388,15 +392,25 @@ export class AdvisoryLockAnnouncer {
     }
   }
 
-  /** The registration must have ended. Whatever this fails to remove is found again when a witness suspects it. */
-  async #remove(registration: TxnId): Promise<void> {
+  /**
+   * The registration must have ended. Resolves to false if its record may remain. The witnesses then go on suspecting
+   * it, so that the next conflicting lock tries again.
+   */
+  #remove(registration: TxnId): Promise<boolean> {
+    return this.#removing.getOrInsertComputed(registration, () =>
+      this.#unregister(registration).finally(() => this.#removing.delete(registration)),
+    );
+  }
+
+  async #unregister(registration: TxnId): Promise<boolean> {
+    try {
+      await this.#records.unregister(registration);
+    } catch (error) {
+      ignoreKvError(error);
+      return false;
+    }
     this.#castWithdrawal({ registration, number: null });
-    if (this.#removing.has(registration)) return;
-    this.#removing.add(registration);
-    await this.#records
-      .unregister(registration)
-      .catch(ignoreKvError)
-      .finally(() => this.#removing.delete(registration));
+    return true;
   }
 }
 

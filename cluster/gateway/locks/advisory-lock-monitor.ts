@@ -8,8 +8,8 @@
  *   a majority     received ──── received ──────────────────────────── after SILENT_MS: presumes it dead
  *
  * Any two majorities intersect. So the majority that presumes the node dead includes an acceptor that received the last
- * heartbeat on which the node relies. A lock is therefore never granted while a session elsewhere believes that it owns
- * it. This assumes that clock *rates* differ by less than ten percent, and that the heartbeat timer fires.
+ * heartbeat on which the node relies. So a session normally ends before its lock is granted again. That assumes that the
+ * node's clock keeps running. Commits do not rely on it, because they verify their locks (advisory-lock-holder.ts).
  *
  * A machine that was suspended learns from the first heartbeat replies that it was presumed dead. After a change of
  * acceptors, no node is presumed dead for `SILENT_MS`, because the new acceptors may have missed heartbeats that the
@@ -131,6 +131,11 @@ export class AdvisoryLockMonitor {
     // If this node is the only acceptor, no majority can presume it dead.
     if (this.#clock.hasAcceptors([this.#self])) this.#leaseStartMs = this.#env.clock.monotonicMs();
     if (this.#locks.size > 0 && !this.#hasLease()) this.#endSessions();
+  }
+
+  /** Ends all sessions that hold advisory locks, because other nodes have taken one of these away. */
+  noteRevoked(txnIds: readonly TxnId[]): void {
+    if (txnIds.some((txnId) => this.#locks.has(txnId))) this.#endSessions();
   }
 
   /** Returns true only if the session that owned this lock has certainly ended. Never rejects. */

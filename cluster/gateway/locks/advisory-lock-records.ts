@@ -4,6 +4,7 @@
  *
  *   0x03 <name> x         exclusive
  *   0x03 <name> s <id>    shared
+ *   0x03 <name> o <id>    the *owner key* of an unannounced lock, which the owner's commits verify (ADVISORY-4)
  *
  * Each record is written and removed in a small serializable transaction of its own. These transactions guarantee
  * mutual exclusion among the locks that have records. A node that announces its locks instead has a registration, which
@@ -46,6 +47,23 @@ function recordKey({ name, txnId, strength }: Omit<Claim, 'processId'>): Key {
   return (advisoryLockKey(name) + (strength === 'update' ? 'x' : `s${txnId}`)) as Key;
 }
 
+/** Unlike the key of an exclusive record, no later owner uses it again, and a downgrade keeps it. */
+export function ownerKey(name: string, txnId: TxnId): Key {
+  return `${advisoryLockKey(name)}o${txnId}` as Key;
+}
+
+export function registrationKey(txnId: TxnId): Key {
+  return recordKey({ name: REGISTRY, txnId, strength: 'share' });
+}
+
+function nameOf(key: Key): string {
+  return key.slice(1, 1 + advisoryLockNameLength(key.charCodeAt(1)));
+}
+
+function isRecord({ key }: KvRow): boolean {
+  return key[1 + nameOf(key).length] !== 'o';
+}
+
 export class AdvisoryLockRecords {
   readonly #kv: KvClient;
 
@@ -62,10 +80,22 @@ export class AdvisoryLockRecords {
   }
 
   /** Like `claim`, for a lock that is not announced. Does nothing and returns undefined if any node is registered. */
-  claimUnannounced(claim: Claim): Promise<readonly AdvisoryLockRecord[] | undefined> {
-    return this.#inTransaction(async (txn) =>
-      (await rowsOf(txn, REGISTRY_SPAN)).length > 0 ? undefined : this.#claimIn(txn, claim),
-    );
+  claimUnannounced(
+    claim: Claim,
+    hasOwnerKey: boolean,
+  ): Promise<readonly AdvisoryLockRecord[] | undefined> {
+    return this.#inTransaction(async (txn) => {
+      if ((await rowsOf(txn, REGISTRY_SPAN)).length > 0) return undefined;
+      const rivals = await this.#claimIn(txn, claim);
+      if (rivals.length === 0 && hasOwnerKey)
+        await putRecord(txn, claim, ownerKey(claim.name, claim.txnId));
+      return rivals;
+    });
+  }
+
+  async exist(keys: readonly Key[]): Promise<readonly boolean[]> {
+    const values = await this.#inTransaction(async (txn) => txn.getMany(keys, undefined));
+    return values.map((value) => value !== undefined);
   }
 
   async #claimIn(txn: KvTxn, claim: Claim): Promise<readonly AdvisoryLockRecord[]> {
@@ -91,20 +121,22 @@ export class AdvisoryLockRecords {
 
   /**
    * Removes each record only if it still has the same owner, because successive owners of an exclusive lock use the
-   * same key.
+   * same key. The owner key ends with it, unless its lock `staysOwner`.
    */
-  remove(records: readonly AdvisoryLockRecord[]): Promise<void> {
+  remove(records: readonly AdvisoryLockRecord[], staysOwner = false): Promise<void> {
     return this.#inTransaction(async (txn) => {
       for (const { key, txnId } of records) {
-        const value = await txn.get(key, undefined);
+        const owner = ownerKey(nameOf(key), txnId);
+        const [value, ofOwner] = await txn.getMany([key, owner], undefined);
+        if (ofOwner !== undefined && !staysOwner) await txn.delete(owner, undefined);
         const isSame = value !== undefined && recordOf({ key, value }).txnId === txnId;
         if (isSame) await txn.delete(key, undefined);
       }
     });
   }
 
-  removeOwn(claim: Omit<Claim, 'processId'>): Promise<void> {
-    return this.remove([{ key: recordKey(claim), txnId: claim.txnId }]);
+  removeOwn(claim: Omit<Claim, 'processId'>, staysOwner = false): Promise<void> {
+    return this.remove([{ key: recordKey(claim), txnId: claim.txnId }], staysOwner);
   }
 
   async list(): Promise<{
@@ -113,7 +145,7 @@ export class AdvisoryLockRecords {
   }> {
     const rows = await this.#inTransaction((txn) => rowsOf(txn, ADVISORY_LOCKS_SPAN));
     const all = rows.map(({ key, value }): Claim => ({
-      name: key.slice(1, 1 + advisoryLockNameLength(key.charCodeAt(1))),
+      name: nameOf(key),
       txnId: recordOf({ key, value }).txnId,
       strength: key.length > 2 + advisoryLockNameLength(key.charCodeAt(1)) ? 'share' : 'update',
       processId: Number(Buffer.from(value).toString('latin1', ATTEMPT_ID_LENGTH)),
@@ -156,9 +188,9 @@ export class AdvisoryLockRecords {
   }
 }
 
-async function putRecord(txn: KvTxn, claim: Claim): Promise<void> {
+async function putRecord(txn: KvTxn, claim: Claim, key = recordKey(claim)): Promise<void> {
   const value = Buffer.from(`${claim.txnId}${claim.processId}`, 'latin1');
-  await txn.put(recordKey(claim), value, undefined);
+  await txn.put(key, value, undefined);
 }
 
 function recordOf({ key, value }: KvRow): AdvisoryLockRecord {
@@ -169,7 +201,7 @@ async function rowsOf(txn: KvTxn, span: typeof ADVISORY_LOCKS_SPAN): Promise<rea
   const found: KvRow[] = [];
   const cursor = txn.scan(span, undefined);
   for (let rows = await cursor.next(); rows !== undefined; rows = await cursor.next()) {
-    found.push(...rows);
+    found.push(...rows.filter(isRecord));
   }
   return found;
 }

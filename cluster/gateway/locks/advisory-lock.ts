@@ -12,6 +12,8 @@
  *
  * A also restores its entry without being asked (advisory-lock-restorer.ts), because B may be queued behind a third
  * session and never reach step 1. Restoring bypasses the queue, so it is not a wait (ADVISORY-3).
+ *
+ * An owner may not know that it has lost the lock, so its commits verify the claim (advisory-lock-holder.ts).
  */
 import { cancellationOf } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
@@ -29,7 +31,8 @@ import { atKey } from '../routing/by-range.ts';
 import { Grants } from './grants.ts';
 import type { AdvisoryLockAnnouncer, Announcement } from './advisory-lock-announcer.ts';
 import type { AdvisoryLockRecord, AdvisoryLockRecords, Claim } from './advisory-lock-records.ts';
-import { advisoryLockKey } from './advisory-lock-records.ts';
+import { advisoryLockKey, ownerKey, registrationKey } from './advisory-lock-records.ts';
+import { AdvisoryLockHolder } from './advisory-lock-holder.ts';
 import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
 import type { AdvisoryLockRestorer, HeldLock } from './advisory-lock-restorer.ts';
@@ -38,11 +41,21 @@ import type { LockGrant } from '../../protocol/requests.ts';
 import { LockClient, lockedReplyOf } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 import { sessionWait } from '../../../base/waits.ts';
 
 type Services = Pick<
   TxnServices,
-  'env' | 'ids' | 'router' | 'replicas' | 'census' | 'deadlocks' | 'advisoryLocks'
+  | 'env'
+  | 'ids'
+  | 'router'
+  | 'replicas'
+  | 'census'
+  | 'deadlocks'
+  | 'advisoryLocks'
+  | 'hlc'
+  | 'recovery'
+  | 'version'
 >;
 
 /** The owner of a conflicting claim. Only a record has a key. */
@@ -66,6 +79,10 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   /** The strengths for which a lock record exists, or may exist. */
   readonly #recorded = new Set<AdvisoryLockStrength>();
   readonly #announced = new Set<Announcement>();
+  readonly #holder: AdvisoryLockHolder;
+  readonly #proofs = new Set<Key>();
+  /** The holder's `attemptCount` before this lock. */
+  readonly #earlierAttempts: number;
   #acquiring: Promise<unknown> | undefined;
   /** The strength at which the session owns the lock. */
   #owned: AdvisoryLockStrength | undefined;
@@ -92,6 +109,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     this.#key = advisoryLockKey(name);
     this.#options = options;
     this.#grants = new Grants(services, this.#txnId, options.group);
+    this.#holder = AdvisoryLockHolder.of(services, records, options.group);
+    this.#earlierAttempts = this.#holder.attemptCount;
   }
 
   acquire(strength: AdvisoryLockStrength, how: AdvisoryLockWait): Promise<void> {
@@ -174,19 +193,34 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   ): Promise<readonly Rival[]> {
     const announcer = this.#announcer;
     if (!announcer.isPreferred && !announcer.isRegistered) {
-      const found = await this.#record(strength, (claim) => this.#records.claimUnannounced(claim));
+      const hasOwnerKey = this.#services.version.current >= SAFE_DEFAULTS_VERSION;
+      const found = await this.#record(strength, (claim) =>
+        this.#records.claimUnannounced(claim, hasOwnerKey),
+      );
+      if (found?.length === 0 && hasOwnerKey)
+        this.#addProof(ownerKey(this.#name, this.#txnId), this.#txnId);
       if (found !== undefined) return found;
     }
     const { announcement, rivals } = await announcer.claim(this.#claimOf(strength), early);
     if (rivals.length > 0) return rivals.map((txnId) => ({ txnId }));
     this.#announced.add(announcement);
-    if (!announcer.needsRecord(announcement)) return [];
     let recorded: readonly Rival[] | undefined;
     try {
-      return (recorded = await this.#record(strength, (claim) => this.#records.claim(claim)));
+      return (recorded = announcer.needsRecord(announcement)
+        ? await this.#record(strength, (claim) => this.#records.claim(claim))
+        : []);
     } finally {
-      if (recorded?.length !== 0) this.#withdraw(announcement);
+      const { id } = announcement.registration;
+      if (recorded?.length === 0) this.#addProof(registrationKey(id), id);
+      else this.#withdraw(announcement);
     }
+  }
+
+  /** ADVISORY-4: another session must delete `key` before it can take this lock away. */
+  #addProof(key: Key, monitoredId: TxnId): void {
+    if (this.#isReleased || this.#proofs.has(key)) return;
+    this.#proofs.add(key);
+    this.#holder.addProof(key, monitoredId);
   }
 
   async #record<Result extends readonly Rival[] | undefined>(
@@ -248,6 +282,9 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   }
 
   async downgrade(): Promise<void> {
+    const deciding = this.#holder.whenDecided(this.#earlierAttempts);
+    if (deciding !== undefined) await deciding;
+    if (this.#isReleased) return;
     this.#owned = 'share';
     for (const announcement of this.#announced) announcement.strength = 'share';
     // An announcement stays valid as a shared one, so the first is enough.
@@ -255,7 +292,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     if (this.#recorded.has('update')) {
       if (!this.#recorded.has('share'))
         await this.#record('share', (claim) => this.#records.claim(claim));
-      await this.#removeRecord('update');
+      await this.#removeRecord('update', true);
     }
     await this.#restoring;
     this.#giveBack();
@@ -266,10 +303,19 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     if (this.#isReleased) return;
     this.#isReleased = true;
     this.#restorer.delete(this);
+    for (const key of this.#proofs) this.#holder.removeProof(key);
+    // ADVISORY-5: the session goes on, because an unknown outcome can last as long as the failure of a range.
+    const deciding = this.#holder.whenDecided(this.#earlierAttempts);
+    if (deciding === undefined) await this.#giveUp();
+    else void deciding.then(() => this.#giveUp());
+  }
+
+  async #giveUp(): Promise<void> {
     await this.#acquiring;
     // A restoration that arrived after the release would leave an entry without an owner.
     if (this.#restoring !== undefined) await this.#restoring;
     for (const announcement of this.#announced) this.#withdraw(announcement);
+    if (this.#recorded.size > 0) await this.#holder.verifying;
     for (const strength of [...this.#recorded]) {
       // A record that cannot be removed is harmless. The next session that finds it learns that its owner has ended,
       // and removes it.
@@ -285,8 +331,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     await this.#grants.whenUnlocked();
   }
 
-  async #removeRecord(strength: AdvisoryLockStrength): Promise<void> {
-    await this.#records.removeOwn({ name: this.#name, txnId: this.#txnId, strength });
+  async #removeRecord(strength: AdvisoryLockStrength, staysOwner = false): Promise<void> {
+    await this.#records.removeOwn({ name: this.#name, txnId: this.#txnId, strength }, staysOwner);
     this.#recorded.delete(strength);
   }
 

@@ -21,6 +21,8 @@ import type { CommittedReply } from '../../protocol/replies.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { learnOutcome, voteOf } from '../commit/vote.ts';
+import { type AdvisoryLockHolder, holderOf } from '../locks/advisory-lock-holder.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { SendResult } from '../routing/range-sender.ts';
 
@@ -38,6 +40,7 @@ type Services = Pick<
   | 'disks'
   | 'parentLocks'
   | 'bulkWindow'
+  | 'version'
 >;
 
 /** A statement whose `lock_timeout` is set higher than this runs as an ordinary transaction. */
@@ -127,6 +130,14 @@ function attemptOf(
   const leader = router.leaderOf(descriptor.rangeId);
   const bytes = leader === undefined || leader === self ? undefined : program.encode(leader);
   if (leader === undefined || (leader !== self && bytes === undefined)) return undefined;
+  const holder = holderOf(cancellationOf(signal).group);
+  const proofs = holder?.proofs;
+  // ADVISORY-4: only an ordinary transaction can verify a proof in another range.
+  if (
+    proofs !== undefined &&
+    (services.version.current < SAFE_DEFAULTS_VERSION || !spanHasAll(descriptor, proofs))
+  )
+    return undefined;
   const attemptId = services.ids.next();
   const request: Unrouted<RunRequest> = {
     kind: 'run',
@@ -140,6 +151,7 @@ function attemptOf(
     ticket: services.commits.ticketFor(descriptor),
     acceptsEarlyReply: services.commits.acceptsEarlyReply(descriptor),
     ledIn,
+    requiredKeys: proofs,
   };
   const cancellation = cancellationOf(signal);
   return {
@@ -150,6 +162,7 @@ function attemptOf(
     signal,
     cancellation,
     mayResend,
+    holder,
     group: undefined,
   };
 }
@@ -163,6 +176,7 @@ interface Attempt {
   readonly cancellation: Cancellation;
   /** True if the program is sent once more, with its body, when the leader asks for that. */
   readonly mayResend: boolean;
+  readonly holder: AdvisoryLockHolder | undefined;
   /** Set if the session has advisory locks. Otherwise it holds nothing while it waits, and cannot be in a cycle. */
   group: LockGroup | undefined;
 }
@@ -171,8 +185,11 @@ function send(
   attempt: Attempt,
   previous?: Promise<unknown>,
 ): MaybePromise<ProgramCommit | undefined> {
-  if (attempt.group !== undefined) return sendWatched(attempt, previous);
-  const { services, descriptor, request, cancellation } = attempt;
+  const { services, descriptor, request, cancellation, holder } = attempt;
+  if (attempt.group !== undefined || holder !== undefined) {
+    const sending = sendWatched(attempt, previous);
+    return holder?.watch(sending, request.attemptId, request.anchor) ?? sending;
+  }
   const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation };
   const sent = services.commits.send(descriptor, request, options);
   return isPromise(sent) ? awaitOutcome(attempt, sent) : outcomeOf(attempt, sent);

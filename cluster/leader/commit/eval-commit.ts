@@ -369,8 +369,9 @@ function validateReads(
   { replica, commit, snapshot }: CommitJob,
   reads: readonly Span[],
 ): MaybePromise<boolean> {
-  if (snapshot === undefined || isBroken('TXN-7')) return true;
-  return areUnchanged(replica, { reads, fences: commit.fences }, snapshot);
+  if ((snapshot === undefined && reads.length === 0) || isBroken('TXN-7')) return true;
+  // Without a snapshot, the reads are existence checks.
+  return areUnchanged(replica, { reads, fences: commit.fences }, snapshot ?? TS_ZERO);
 }
 
 /**

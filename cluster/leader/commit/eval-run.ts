@@ -18,6 +18,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { RunRequest } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
+import { existenceCheckOf } from '../../../base/span.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
@@ -47,7 +48,7 @@ export function runAndCommit(
       attemptId,
       txnId,
       onePhase: true,
-      reads: NONE,
+      reads: request.requiredKeys?.map(existenceCheckOf) ?? NONE,
       fences: NONE,
       planned: NONE,
       writes: NONE,

@@ -168,7 +168,10 @@ export class Pipeline {
       }
       const commit = each.value;
       // A later program may have been refused only because an earlier one was waiting.
-      if (commit !== undefined || (i === 0 && kv.isInOneRange(must(writes[0]))))
+      if (
+        commit !== undefined ||
+        (i === 0 && !ctx.advisory.isInUse && kv.isInOneRange(must(writes[0])))
+      )
         leaderRuns.note(plan.program as ChangeProgram, commit !== undefined);
       return (
         commit &&

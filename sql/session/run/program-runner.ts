@@ -150,7 +150,8 @@ function* runChange(
         ctx.shared.leaderRuns.note(program, true);
         return yield* wait(committed(ctx, plan, must(write), commit));
       }
-      isRefused = noteNotRun(ctx, program, write, isSpread);
+      // The holder of an advisory lock has reasons of its own, which must not slow down other sessions.
+      isRefused = !ctx.advisory.isInUse && noteNotRun(ctx, program, write, isSpread);
     } else if (
       args !== undefined &&
       route === 'row with the commit' &&

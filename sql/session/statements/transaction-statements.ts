@@ -40,7 +40,7 @@ import { Yielder } from '../../exec/operator.ts';
 import { forgetSources } from '../conflicts/copies.ts';
 import { writeReaderMarkers } from '../conflicts/view-readers.ts';
 import { isOfTransaction } from '../state/session-portals.ts';
-import { isAbort } from '../../../base/kv/kv-errors.ts';
+import { type KvError, isAbort } from '../../../base/kv/kv-errors.ts';
 
 type RollbackContext = Pick<
   SessionContext,
@@ -269,6 +269,9 @@ export function* commitBlock(ctx: SessionContext, tag?: string): Steps<string | 
   if (block === undefined) return tag;
   // A borrowed value counts as drawn before the snapshot, so scans that TXN-27 checks would need a round trip instead.
   block.sequences?.beforeCommit(() => !block.drawOrder.checksScans && !ctx.turn.isWanted);
+  // The commit itself may write, for example a notification, and has then verified the locks.
+  const earlierCommitTs = ctx.lastCommitTs;
+  const verifying = ctx.advisory.isInUse ? verifyLocksOfReader(ctx, block) : undefined;
   try {
     if (mayNeedCommitTurn(ctx, block)) yield* takeCommitTurn(ctx, block);
     while (!(yield* tryCommit(ctx, block)));
@@ -281,8 +284,18 @@ export function* commitBlock(ctx: SessionContext, tag?: string): Steps<string | 
   if (ctx.notifications.count > 0) yield* ctx.notifications.afterCommit();
   const releasing = ctx.advisory.whenReleased();
   if (releasing instanceof Promise) yield* wait(releasing);
+  const lost = verifying && (yield* wait(verifying));
+  if (lost !== undefined && ctx.lastCommitTs === earlierCommitTs) throw lost;
   if (block.afterCommit !== undefined) yield* runAll(block.afterCommit.values());
   return tag;
+}
+
+/** ADVISORY-4: no participant verifies the locks of a block without writes. This request travels beside their release. */
+function verifyLocksOfReader(
+  { advisory, shared }: SessionContext,
+  { isExplicit, txn }: TransactionBlock,
+): Promise<KvError | undefined> | undefined {
+  return isExplicit && !txn.hasWrites ? shared.kv.verifyAdvisoryLocks(advisory.group) : undefined;
 }
 
 function* runAll(tasks: Iterable<() => Steps<void>>): Steps<void> {
