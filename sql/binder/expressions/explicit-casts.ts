@@ -16,7 +16,7 @@ import type {
   InList,
   StringLiteral,
 } from '../../parser/ast/ast.ts';
-import { hasQuery, signedNumber } from '../../parser/ast/nodes.ts';
+import { hasQuery, isXmlSerialize, signedNumber } from '../../parser/ast/nodes.ts';
 import { SEQUENCE_FUNCTIONS } from '../../parser/names/relation-names.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { findCast } from '../../types/casts/casts.ts';
@@ -216,7 +216,7 @@ class CastWriter {
       return isPlain ? this.#as(operand, type) : expr;
     const from = this.#binder.bind(operand).type;
     const inner = this.rewrite(operand);
-    if (!isPlain) return { ...expr, operand: inner };
+    if (!isPlain || isXmlSerialize(operand)) return { ...expr, operand: inner };
     return typeOid(from) === typeOid(type) && from.modifier < 0 ? inner : castTo(inner, type);
   }
 

@@ -31,6 +31,7 @@ import {
   coerceExplicit,
   constant,
   numberConstant,
+  tryCoerce,
 } from './coerce.ts';
 import { bindIsJson } from '../json/json-constructors.ts';
 import { bindInput, parsedInput } from '../json/json-formats.ts';
@@ -62,7 +63,7 @@ import { rowVariable } from '../variables.ts';
 import { withUserOperators } from '../calls/user-aggregates-operators.ts';
 import { orderedType } from '../../types/text/collation.ts';
 import { withCollation } from '../../algebra/collated.ts';
-import { signedNumber } from '../../parser/ast/nodes.ts';
+import { isXmlSerialize, signedNumber } from '../../parser/ast/nodes.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
@@ -259,7 +260,10 @@ export class ExpressionBinder implements ExprBinder {
       return type.domain === undefined ? array : withDomainChecks(ctx, array, type);
     }
     const scalar = operand.kind === 'row' ? bindRow(this, operand, type) : this.bind(operand);
-    const value = coerceExplicit(ctx, { scalar, position: startOf(operand) }, type, position);
+    const placed = { scalar, position: startOf(operand) };
+    const value =
+      (isXmlSerialize(operand) ? tryCoerce(ctx, placed, type, 'assignment') : undefined) ??
+      coerceExplicit(ctx, placed, type, position);
     return ctx.isInGroupingSets ? writtenAsRelabel(value, scalar) : value;
   }
 

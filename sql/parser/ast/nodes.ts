@@ -51,3 +51,12 @@ export function signedNumber(
 export function isBareLiteral({ kind }: Expr): boolean {
   return kind === 'string' || kind === 'number' || kind === 'boolean' || kind === 'null';
 }
+
+/**
+ * Recognizes the operand of the cast that XMLSERIALIZE is parsed as. Unlike a written cast, that one must not truncate.
+ */
+export function isXmlSerialize(expr: Expr): boolean {
+  return (
+    expr.kind === 'function call' && expr.schema === 'pg_catalog' && expr.name === 'xmlserialize'
+  );
+}
