@@ -63,12 +63,19 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
    */
   readonly #asOf: number | undefined;
   readonly #namesByAsOf = new Map<number, StatementNames>();
+  /** The table that the statement itself has created. It does not hide other objects from the statement. */
+  readonly #newTableId: number | undefined;
+  /** Set with `#newTableId`, because a lookup at execution time would find the new table. */
+  readonly relationInString: CatalogNames['relationInString'];
 
   constructor(
     ctx: CatalogContext & Pick<SessionContext, 'presentBlock'>,
     past: readonly HistoricalCatalog[] = [],
+    newTableId?: number,
     asOf?: number,
   ) {
+    this.#newTableId = newTableId;
+    this.relationInString = newTableId === undefined ? undefined : this.relation.bind(this);
     this.#ctx = ctx;
     this.#epoch = ctx.shared.catalogCache.epoch;
     this.#historicalCatalogs = past;
@@ -78,7 +85,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   at(asOf: number): StatementNames {
     return this.#namesByAsOf.getOrInsertComputed(
       asOf,
-      () => new StatementNames(this.#ctx, this.#historicalCatalogs, asOf),
+      () => new StatementNames(this.#ctx, this.#historicalCatalogs, this.#newTableId, asOf),
     );
   }
 
@@ -116,9 +123,20 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
     this.#requireSchemaUsage(schema);
     return (
       systemRelationInPath(searchPath, schema, name, serverVersion) ??
-      asRelation(this.#named(schema, name)) ??
+      asRelation(this.#namedBefore(schema, name)) ??
       systemRelationAfterPath(schema, name, serverVersion)
     );
+  }
+
+  /** Resolves a relation's name as it was resolved before the statement created its table. */
+  #namedBefore(schema: string | undefined, name: string): Descriptor | undefined {
+    const found = this.#named(schema, name);
+    if (schema !== undefined || found === undefined || found.id !== this.#newTableId) return found;
+    for (const each of this.searchPath) {
+      const hidden = each === found.schema ? undefined : this.#named(each, name);
+      if (hidden !== undefined) return hidden;
+    }
+    return undefined;
   }
 
   permanentRelation(name: string): RelationDescriptor | undefined {

@@ -11,16 +11,17 @@ import { mayBeNewerThanSnapshot, tryNewerSnapshot } from './newer-snapshot.ts';
 
 /**
  * Repeats `attempt` until all the names that it needs are loaded, and returns its result with those names. `then` holds
- * the catalogs of the statement's AS OF SYSTEM TIME clauses.
+ * the catalogs of the statement's AS OF SYSTEM TIME clauses. `newTableId` is the table that the statement has created.
  */
 export function* withNames<T>(
   ctx: CatalogContext & Pick<SessionContext, 'presentBlock'>,
   attempt: (names: StatementNames) => Steps<T>,
   then: readonly HistoricalCatalog[] = [],
+  newTableId?: number,
 ): Steps<{ readonly value: T; readonly names: StatementNames }> {
   const back = then.map(({ catalog }) => catalog);
   if (ctx.block?.asOf !== undefined) back.push(ctx.block.catalog);
-  let names = new StatementNames(ctx, then);
+  let names = new StatementNames(ctx, then, newTableId);
   const { block } = ctx;
   const readCount = block?.txn.readCount ?? 0;
   let mayAdvance = back.length === 0;
@@ -37,7 +38,7 @@ export function* withNames<T>(
       // The block is known to read an outdated schema, so the name most likely exists by now.
       if (conflict !== undefined && block.catalog.isAtSnapshot && !block.isReadOnly) throw conflict;
     } else fallBackToHistoricalSchema(error, back);
-    names = new StatementNames(ctx, then);
+    names = new StatementNames(ctx, then, newTableId);
   };
   const value = yield* retryBinding(
     () => attempt(names),

@@ -82,7 +82,13 @@ export interface SharedPlans {
 }
 
 /** Planner inputs that keep a plan from being cached as the statement's generic plan. */
-export type PlannedOnce = Pick<PlanRequest, 'values' | 'sample' | 'instruments' | 'partitions'>;
+export interface PlannedOnce extends Pick<
+  PlanRequest,
+  'values' | 'sample' | 'instruments' | 'partitions'
+> {
+  /** The table that CREATE TABLE AS has created. Unqualified names skip it. */
+  readonly newTableId?: number;
+}
 
 /** The parts of a job that are needed to evaluate its AS OF SYSTEM TIME clauses. */
 type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters'>;
@@ -210,19 +216,19 @@ export class PlannedRunner {
   }
 
   /** Plans the query of CREATE TABLE AS without running it. `runPart` later runs the statement that fills the table. */
-  *planPart(job: Job, statement: PlannedStatement): Steps<Plan> {
+  *planPart(job: Job, statement: PlannedStatement, once?: PlannedOnce): Steps<Plan> {
     const source = partOf(job);
-    return (yield* withValues(source, job.parameters, () => this.planNow(job, statement, source)))
-      .plan;
+    const plan = (): Steps<Plan> => this.planNow(job, statement, source, once);
+    return (yield* withValues(source, job.parameters, plan)).plan;
   }
 
   /** Runs a statement derived from the job's own, such as the INSERT of CREATE TABLE AS. Returns the command tag. */
-  *runPart(job: Job, statement: PlannedStatement, mode: RunMode): Steps<string> {
+  *runPart(job: Job, statement: PlannedStatement, mode: RunMode, once: PlannedOnce): Steps<string> {
     const past = this.historicalReadsOf(job);
-    // Bypass the plan cache, where this text is the key of the query's plan.
+    // `once` bypasses the plan cache, where this text is the key of the query's plan.
     const source = partOf(job);
     const plan = (): Steps<Executable> =>
-      withValues(source, job.parameters, () => this.plan(source, statement, past, {}));
+      withValues(source, job.parameters, () => this.plan(source, statement, past, once));
     const { rows } = yield* this.start({ plan, past }, { ...mode, maxRows: 0 });
     const tag = rows.tag(0);
     rows.close();
@@ -372,7 +378,7 @@ export class PlannedRunner {
       });
       return yield* inStages(ctx, text, work);
     };
-    const planned = yield* sizedSteps(withNames(ctx, planning, then));
+    const planned = yield* sizedSteps(withNames(ctx, planning, then, once?.newTableId));
     const { value: plan, names } = planned.value;
     shared.env.counters.sqlPlans++;
     if (names.areBuiltIn) BUILT_IN_PLANS.add(plan);
@@ -671,7 +677,10 @@ function exhausted(ctx: YieldContext & SessionWith<'keptMemory'>, plan: Plan): O
  * Checks that the plan has the columns that were described to the client at prepare time. The client does not receive
  * them again.
  */
-function hasSameColumns({ columns: before }: PreparedDescription, { columns }: Plan): boolean {
+export function hasSameColumns(
+  { columns: before }: Pick<PreparedDescription, 'columns'>,
+  { columns }: Plan,
+): boolean {
   if (before?.length !== columns?.length) return false;
   return (before ?? []).every((column, i) => {
     const now = columns?.[i];

@@ -1,5 +1,7 @@
 /**
  * CREATE TABLE AS and SELECT INTO. They create a table with the columns of a query, and then fill it with an INSERT.
+ * The names in that INSERT keep the meaning that they had before the table existed, as in
+ * `CREATE TEMP TABLE t AS SELECT * FROM t`.
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
@@ -16,6 +18,8 @@ import type { Job, RunMode } from '../run/job.ts';
 import { createTableOf } from '../../objects/table/table-of-query.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import { copiesOf } from '../conflicts/copies.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { hasSameColumns } from '../run/planned-runner.ts';
 
 export function* createTableAs(
   runner: Runner,
@@ -25,7 +29,8 @@ export function* createTableAs(
 ): Steps<string> {
   const { ctx, planned } = runner;
   const { job, query } = yield* queryOf(runner, statement, own);
-  const { columns = [] } = yield* planned.planPart(job, query);
+  const described = yield* planned.planPart(job, query);
+  const { columns = [] } = described;
   const created: TableDescriptor[] = [];
   const onCreated = (table: TableDescriptor): void => void created.push(table);
   const events = new DdlEvents(
@@ -44,10 +49,19 @@ export function* createTableAs(
   });
   const horizon = yield* horizonAfter(ctx, change);
   const table = created.at(-1);
-  if (table !== undefined && statement.withData) {
-    targetIds.add(table.id);
-    tag = yield* planned.runPart(job, insertInto(table, query), mode);
-    if (horizon !== undefined) yield* checkFill(ctx, horizon, table);
+  if (table !== undefined) {
+    const once = { newTableId: table.id };
+    if (statement.withData) {
+      targetIds.add(table.id);
+      tag = yield* planned.runPart(job, insertInto(table, query), mode, once);
+    }
+    // The first plan may have been stale, and the INSERT assigns by position.
+    if (!hasSameColumns(described, yield* planned.planPart(job, query, once))) {
+      for (const { id } of [...described.tables, ...described.views])
+        ctx.shared.catalogCache.forget(id);
+      throw new KvError('snapshot_moved', 'another transaction changed the columns of the query');
+    }
+    if (statement.withData && horizon !== undefined) yield* checkFill(ctx, horizon, table);
   }
   yield* events.end();
   return tag.replace('INSERT 0', 'SELECT');
