@@ -710,6 +710,26 @@ function deleteOutputs(ids: Set<ColumnId>, rel: Rel): void {
 
 const freeByRel = new WeakMap<Rel, ReadonlySet<ColumnId>>();
 
+/**
+ * Returns true if the expression calls a user's volatile function, which sees the rows that its statement has written
+ * so far. Subqueries are inspected too.
+ */
+export function seesOwnWrites(scalar: Scalar): boolean {
+  return someScalar(scalar, (part) =>
+    part.kind === 'subquery'
+      ? relSeesOwnWrites(part.query)
+      : part.kind === 'call' && part.fn.routine?.volatility === 'volatile',
+  );
+}
+
+export function relSeesOwnWrites(rel: Rel): boolean {
+  return (
+    callsVolatileSet(rel) ||
+    scalarsOf(rel).some(seesOwnWrites) ||
+    inputsOf(rel).some(relSeesOwnWrites)
+  );
+}
+
 function callsVolatileSet(rel: Rel): boolean {
   if (rel.kind !== 'function' && rel.kind !== 'project set') return false;
   return rel.calls.some(({ fn }) => fn.routine?.volatility === 'volatile');

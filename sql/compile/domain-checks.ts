@@ -28,3 +28,8 @@ export function domainChecksOf({ columns }: TableDescriptor, ctx: EvalContext): 
     return [{ name, holds }];
   });
 }
+
+/** Whether the domain of a column calls a volatile function, which must see all earlier rows of the statement. */
+export function domainsSeeWrites({ columns }: TableDescriptor): boolean {
+  return columns.some(({ type }) => checkerOf(type)?.routine?.volatility === 'volatile');
+}

@@ -39,7 +39,7 @@ import type { Compiled } from './frame.ts';
 import { frameOf } from './frame.ts';
 import { OuterColumns, RowEnv } from './row-env.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
-import { checkersBy } from '../functions/value-checks.ts';
+import { checkersBy, preferVolatile } from '../functions/value-checks.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import type { FindConfiguration } from '../catalog/types/search-objects.ts';
 import { embeddedConfigurationLookup } from '../catalog/types/search-objects.ts';
@@ -215,7 +215,7 @@ export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types, collatio
     isImmutable: isImmutable(scalar),
     asksForNames: looksUpObjectNames(scalar),
     mayWait: mayWait(scalar) || someScalar(scalar, isSettingChange),
-    routine: routinesCalledBy(scalar)[0],
+    routine: preferVolatile(routinesCalledBy(scalar)),
     test: (given, ctx) => compiled([given], frameOf(ctx)),
   };
 });

@@ -4,6 +4,7 @@ import {
   isSettingChange,
   looksUpObjectNames,
   mayWait,
+  seesOwnWrites,
   someScalar,
 } from '../algebra/walk.ts';
 import type { CheckDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
@@ -16,6 +17,8 @@ export interface TableCheck {
   readonly condition: Compiled;
   /** True if the condition may wait, look up object names or change a setting. A row program cannot run it. */
   readonly needsSession?: boolean | undefined;
+  /** True if the condition calls a volatile function, which must see all earlier rows of the statement. */
+  readonly seesWrites?: boolean | undefined;
   /** The columns that a CHECK constraint uses. */
   readonly ordinals?: readonly number[] | undefined;
   /** True if every stored row meets the condition, so that it still holds after an update of other columns. */
@@ -34,6 +37,16 @@ export function checksOf(table: TableDescriptor): readonly TableCheck[] {
   return checks.map((check) => checkOf(table, check));
 }
 
+/** Whether a new row of one of the tables must be written before the next one is checked. */
+export function checksSeeWrites(tables: readonly TableDescriptor[]): boolean {
+  // A check without embedded objects calls no user's function, and need not be compiled for this.
+  return tables.some((table) =>
+    table.checks.some(
+      (check) => check.types !== undefined && checkOf(table, check).seesWrites === true,
+    ),
+  );
+}
+
 export function checkOf(table: TableDescriptor, check: CheckDescriptor): TableCheck {
   const { name, sql } = check;
   let byName = compiled.get(table);
@@ -46,7 +59,8 @@ export function checkOf(table: TableDescriptor, check: CheckDescriptor): TableCh
       mayWait(scalar) || looksUpObjectNames(scalar) || someScalar(scalar, isSettingChange);
     const isSettled = check.isNotValidated !== true && !needsSession && isImmutable(scalar);
     const ordinals = ordinalsUsedBy(bound);
-    known = { name, condition: compileRow(bound), needsSession, ordinals, isSettled };
+    const seesWrites = seesOwnWrites(scalar);
+    known = { name, condition: compileRow(bound), needsSession, seesWrites, ordinals, isSettled };
     byName.set(name, known);
   }
   return known;

@@ -16,8 +16,8 @@ export interface ValueCheck {
   /** True if the check always gives the same result for the same value. */
   readonly isImmutable: boolean;
   /**
-   * One of the user-defined functions that the check calls, if any. Such a call may suspend the evaluation, for example
-   * to read a table.
+   * One of the user-defined functions that the check calls, and a volatile one if there is any. Such a call may suspend
+   * the evaluation, for example to read a table.
    */
   readonly routine?: CalledRoutine | undefined;
   /** True if the check looks up object names, as a cast to `regclass` does. */
@@ -97,13 +97,17 @@ function domainChecks(type: SqlType, compile: CompileCondition): ValueCheck[] {
   return isNotNull ? [{ isImmutable: true, run: notNull }, ...conditions] : conditions;
 }
 
+export function preferVolatile(routines: readonly CalledRoutine[]): CalledRoutine | undefined {
+  return routines.find(({ volatility }) => volatility === 'volatile') ?? routines[0];
+}
+
 function allOf(checks: readonly ValueCheck[]): ValueCheck | undefined {
   if (checks.length < 2) return checks[0];
   return {
     isImmutable: checks.every(({ isImmutable }) => isImmutable),
     asksForNames: checks.some(({ asksForNames }) => asksForNames === true),
     mayWait: checks.some(({ mayWait }) => mayWait === true),
-    routine: checks.find(({ routine }) => routine !== undefined)?.routine,
+    routine: preferVolatile(checks.flatMap(({ routine }) => routine ?? [])),
     run(value, ctx): void {
       for (const { run } of checks) run(value, ctx);
     },

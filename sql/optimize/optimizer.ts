@@ -27,6 +27,7 @@ import { prune } from './prune.ts';
 import { offsetBeforeJoins } from './order/offset-before-joins.ts';
 import { callsBeforeJoins } from './calls-before-joins.ts';
 import { subqueriesBeforeJoins } from './subqueries-before-joins.ts';
+import { raiseVolatileConditions } from './volatile-conditions.ts';
 
 interface Pass {
   readonly name: string;
@@ -56,6 +57,7 @@ const QUERY_PASSES: readonly Pass[] = [
   { name: 'link CTE sources', run: withCteSources },
   { name: 'calls before joins', run: callsBeforeJoins },
   { name: 'subqueries before joins', run: subqueriesBeforeJoins },
+  { name: 'raise volatile conditions', run: raiseVolatileConditions },
   { name: 'order joins', run: orderJoins },
 ];
 

@@ -24,8 +24,8 @@ import {
   mayBeObserved,
   mayWait,
   relsIn,
-  routinesCalledBy,
   scalarsOf,
+  seesOwnWrites,
 } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import {
@@ -177,8 +177,8 @@ export class PlanBuilder {
   readonly found: PlanSummary;
   /** Subqueries of the nodes that are being built, collected for EXPLAIN. */
   readonly subqueries: ExplainedSubplan[] = [];
-  /** True if this builder plans the source rows of an INSERT. */
-  feedsInsert = false;
+  /** True if this builder plans the source of a change that calls a volatile routine (changes/row-by-row.ts). */
+  isRowByRow = false;
 
   constructor(
     parts: PlanParts,
@@ -543,10 +543,10 @@ export class PlanBuilder {
       expr.kind === 'column' ? env.slotOf(expr.id) : undefined,
     );
     const isPure = !items.some(({ expr }) => isVolatile(expr));
-    const seesInserted = items.some(({ expr }) => this.#seesInserted(expr));
+    const seesChanged = items.some(({ expr }) => this.#seesChanged(expr));
     // A consumer with a goal may stop at any row, and later rows must have no effect.
-    const isOneByOne = seesInserted || (goal !== undefined && exprs.some(hasSideEffects));
-    const certain = !seesInserted && goal?.isReadInFull === true ? goal : undefined;
+    const isOneByOne = seesChanged || (goal !== undefined && exprs.some(hasSideEffects));
+    const certain = !seesChanged && goal?.isReadInFull === true ? goal : undefined;
     return {
       ...facts,
       title: 'Project',
@@ -573,13 +573,11 @@ export class PlanBuilder {
   }
 
   /**
-   * Returns true if the expression calls a volatile routine in the source of an INSERT. Such a routine must see the
-   * rows that the statement has already inserted, so rows are produced one at a time.
+   * Returns true if the expression calls a volatile routine in the source of a change. Such a routine must see the
+   * rows that the statement has already written, so rows are produced one at a time.
    */
-  #seesInserted(expr: Scalar): boolean {
-    return (
-      this.feedsInsert && routinesCalledBy(expr).some(({ volatility }) => volatility === 'volatile')
-    );
+  #seesChanged(expr: Scalar): boolean {
+    return this.isRowByRow && seesOwnWrites(expr);
   }
 
   #values(rel: ValuesRel, { goal }: Needs): PlanNode {
@@ -587,7 +585,7 @@ export class PlanBuilder {
     const rows = compileRows(rel, env);
     const values = scalarsOf(rel);
     const isOneByOne = (expr: Scalar): boolean =>
-      this.#seesInserted(expr) || (goal !== undefined && hasSideEffects(expr));
+      this.#seesChanged(expr) || (goal !== undefined && hasSideEffects(expr));
     const batchRows = values.some(isOneByOne) ? 1 : undefined;
     // Every SELECT without FROM reads one empty row, which needs no evaluation.
     const emptyRows = rel.rows.every((row) => row.length === 0)

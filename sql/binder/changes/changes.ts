@@ -29,7 +29,7 @@ import { bindDefault } from './defaults.ts';
 import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { withSyntheticKeys } from './instead-targets.ts';
 import type { ViewCheck } from '../../algebra/change.ts';
-import { hasSubquery } from '../../algebra/walk.ts';
+import { hasSubquery, seesOwnWrites } from '../../algebra/walk.ts';
 import { returningWritten } from '../revision-column.ts';
 import { bindReturning, type BoundReturning } from './returning.ts';
 
@@ -132,11 +132,14 @@ export function writersChecks(target: ChangeTarget): readonly ViewCheck[] {
 }
 
 /**
- * Returns true if the table writer can evaluate the check options. It cannot wait for a subquery, and an INSTEAD OF
- * trigger uses no writer.
+ * Returns true if the table writer can evaluate the check options. It cannot wait for a subquery, it checks a row
+ * before a volatile function could see it, and an INSTEAD OF trigger uses no writer.
  */
 function canWriterCheck({ checks, scan }: ChangeTarget): boolean {
-  return !isTableOfView(scan.table) && !checks.some(({ condition }) => hasSubquery(condition));
+  return (
+    !isTableOfView(scan.table) &&
+    !checks.some(({ condition }) => hasSubquery(condition) || seesOwnWrites(condition))
+  );
 }
 
 /** Returns true if `set` assigns a column of a primary or unique key, which a foreign key could reference. */

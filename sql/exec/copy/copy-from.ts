@@ -38,6 +38,8 @@ export interface CopyTarget {
   readonly where: Predicate | undefined;
   readonly triggers: Pick<TriggerHost, 'unwritten'>;
   readonly counts: CopyCounts;
+  /** True if a check calls a volatile function, which must see all earlier rows. */
+  readonly isRowByRow?: boolean;
   /** Receives the primary key of each inserted row. */
   readonly onInserted?: ((key: Key) => void) | undefined;
 }
@@ -129,6 +131,7 @@ class Inserter {
       this.#lines.push(read.line);
       this.#texts.push(read.text);
       if (!this.#isFiltered) this.#target.counts.rows++;
+      if (this.#target.isRowByRow === true) break;
     }
     return true;
   }

@@ -43,8 +43,8 @@ export interface JoinShape {
   readonly runahead?: ((candidatesOf: (left: Row) => readonly Row[]) => Runahead<Row>) | undefined;
   /** A hint that the consumer will probably read at most this many rows. */
   readonly limit?: number | undefined;
-  /** Set if finding a row has side effects, and the consumer may stop at any row. */
-  readonly isOneByOne?: boolean | undefined;
+  /** Whether each batch has one row, so that the consumer can write it, or stop, before the join evaluates the next. */
+  readonly isRowByRow?: boolean | undefined;
 }
 
 /** Computes the join key of a row. Returns undefined if a key column is NULL, because NULL matches nothing. */
@@ -135,7 +135,7 @@ export abstract class JoinBase implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    const limit = this.shape.isOneByOne === true ? 1 : this.#batchRows;
+    const limit = this.shape.isRowByRow === true ? 1 : this.#batchRows;
     this.#batchRows = Math.min(2 * limit, BATCH_ROWS.value);
     const out: Batch = [];
     const meter = this.#meter;

@@ -192,8 +192,10 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
     slots,
     condition,
     mayWait: true,
+    isRowByRow:
+      builder.isRowByRow ||
+      (subplan.isVolatile && goal !== undefined && goal.isReadInFull !== true),
     goal,
-    isOneByOne: subplan.isVolatile && goal !== undefined && goal.isReadInFull !== true,
     isCorrelated: outside.some(hasCorrelatedSubquery),
   };
   const isCached = isLateral(join) && canReuseRows(lookUp.rel);
@@ -459,6 +461,7 @@ function shapeOf(
     mayWait: offloads || waits,
     onlyOffloads,
     isCorrelated: rest.some(hasCorrelatedSubquery),
+    isRowByRow: builder.isRowByRow,
   };
   const details = rest.length === 0 ? [] : [`Join Filter: ${rest.map(formatScalar).join(' AND ')}`];
   return { shape, details, columns: columnsGiven(joinKind, { left, right }, slots) };
@@ -504,12 +507,12 @@ interface Shape {
   readonly onlyOffloads?: boolean;
   /** Whether the condition has a correlated subquery. */
   readonly isCorrelated: boolean;
+  readonly isRowByRow: boolean;
   readonly goal?: RowGoal | undefined;
-  readonly isOneByOne?: boolean;
 }
 
 function shapeIn(
-  { kind, slots, condition, mayWait: waits, onlyOffloads, goal, isOneByOne, isCorrelated }: Shape,
+  { kind, slots, condition, mayWait: waits, onlyOffloads, goal, isCorrelated, isRowByRow }: Shape,
   frame: Frame,
   lookUp?: Pairs['lookUp'],
 ): JoinShape {
@@ -519,7 +522,7 @@ function shapeIn(
     mayWait: waits,
     onlyOffloads,
     limit,
-    isOneByOne,
+    isRowByRow,
     runahead:
       isCorrelated && condition
         ? pairRunahead({ condition, slots, lookUp }, frame, limit)

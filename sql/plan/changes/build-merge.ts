@@ -16,6 +16,7 @@ import { rowShapesOf } from './row-shapes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { uncommittedRevision } from '../../algebra/row-version.ts';
 import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
+import { mergesRowByRow } from './row-by-row.ts';
 
 export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangeParts {
   const { scan, cases, sourceMarker, returning = [] } = change;
@@ -34,6 +35,7 @@ export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangePar
     returning: compileReturning(builder, change, source.columns),
     oldSlots: oldSlotsIn(change, source.columns),
     hasSubqueries: scalarsOfChange(change).some(hasSubquery),
+    isRowByRow: mergesRowByRow(change),
     hasAfterTriggers: tablesOf(scan).some(({ triggers }) =>
       triggers?.some(({ timing }) => timing === 'after'),
     ),

@@ -14,7 +14,14 @@ import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { DeleteChange, UpdateChange } from '../../algebra/change.ts';
-import { isVolatile, isVolatileRel, mayWait, relsIn, someInRel } from '../../algebra/walk.ts';
+import {
+  isVolatile,
+  isVolatileRel,
+  mayWait,
+  relSeesOwnWrites,
+  relsIn,
+  someInRel,
+} from '../../algebra/walk.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { checksOf } from '../../compile/table-checks.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -36,19 +43,21 @@ import type { DeleteWork } from './delete-rows.ts';
 import type { UpdateWork } from './update-rows.ts';
 import { Returned, assigned, columnsOf, replaced, targetRows } from './change-rows.ts';
 import { deleteRows } from './delete-rows.ts';
-import { updateRows } from './update-rows.ts';
+import { updateEach, updateRows } from './update-rows.ts';
 import { withOutcome } from './row-outcome.ts';
 import { computedOrFetching } from '../../exec/tables/unfetched-values.ts';
 import { txnOf } from '../frame.ts';
+import { changeAsFound } from './row-by-row.ts';
 
-/** A `dense` change is streamed, and changes every row of one span. */
-export type Batching = 'none' | 'batched' | 'streamed' | 'dense';
+/** A `dense` change is streamed, and changes every row of one span. row-by-row.ts describes `as found`. */
+type Batching = 'as found' | 'none' | 'batched' | 'streamed' | 'dense';
 
 export function batchingOf(change: UpdateChange | DeleteChange, source: PlanNode): Batching {
   const { table, tree, guard } = change.scan;
   const returned = (change.returning ?? []).map(({ expr }) => expr);
   const set = change.kind === 'update' ? change.set : [];
   const values = set.map(({ expr }) => expr);
+  if (relSeesOwnWrites(change.source)) return 'as found';
   if (tree !== undefined) return 'none';
   if ([...values, ...returned].some(mayWait) || returned.some(isVolatile)) return 'none';
   if (change.kind === 'update') {
@@ -81,6 +90,12 @@ interface Run {
 
 export function* runUpdate(run: Run, work: UpdateWork): Steps<Changed> {
   const { source, writer, frame } = run;
+  if (run.batching === 'as found') {
+    const returned = new Returned(work.returning, frame);
+    return yield* changeAsFound(source, work.target, frame, (found) =>
+      updateEach(found, work, writer, frame, returned),
+    );
+  }
   const plain = plainWriterOf(run);
   const rows = yield* targetRows(source, work.target, frame, plain && streamedFrom(run));
   if (plain === undefined || rows.count < bulkSizes.batchedRows.value)
@@ -93,6 +108,12 @@ export function* runUpdate(run: Run, work: UpdateWork): Steps<Changed> {
 export function* runDelete(run: Run, work: DeleteWork): Steps<Changed> {
   const { source, writer, frame } = run;
   const { target } = work;
+  if (run.batching === 'as found') {
+    const returned = new Returned(work.returning, frame);
+    return yield* changeAsFound(source, target, frame, (found) =>
+      deleteRows(found, work, writer, frame, returned),
+    );
+  }
   const plain = plainWriterOf(run);
   const rows = yield* targetRows(source, target, frame, plain && streamedFrom(run));
   if (plain === undefined || rows.count < bulkSizes.batchedRows.value)

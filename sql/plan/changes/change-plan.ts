@@ -14,7 +14,13 @@ import type {
 } from '../../algebra/change.ts';
 import type { ChangeRel, Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
-import { columnsIn, hasSubquery, mayBeObserved, relsIn } from '../../algebra/walk.ts';
+import {
+  columnsIn,
+  hasSubquery,
+  mayBeObserved,
+  relSeesOwnWrites,
+  relsIn,
+} from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import type { Operator } from '../../exec/operator.ts';
@@ -71,6 +77,7 @@ import { isPlainSource, mayBatchUpserts } from './upsert-batches.ts';
 import { scalarsOfChange } from '../../algebra/change-parts.ts';
 import { slotsOf } from '../../exec/tables/unfetched-values.ts';
 import { mayBeLarge } from '../../rowcodec/row-value-read.ts';
+import { insertsRowByRow } from './row-by-row.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -100,6 +107,7 @@ export function buildChange(builder: PlanBuilder, change: Change): ChangeNode {
 function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): ChangeNode {
   const table = tableOf(change);
   const tree = treeOfChange(change);
+  builder.isRowByRow ||= relSeesOwnWrites(change.source);
   const ofViews = viewChecks(builder, change);
   const shapes = rowShapesOf(change);
   const rules = { checks: [...checksOf(table), ...ofViews], shapes };
@@ -206,7 +214,6 @@ function viewChecks(builder: PlanBuilder, change: Change): readonly TableCheck[]
 
 function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
   const { table, returning } = change;
-  builder.feedsInsert = true;
   const source = builder.build(change.source);
   const env = builder.env(source.columns);
   const rowEnv = builder.env(change.columns.map((column) => column.id));
@@ -231,6 +238,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     policies: compilePolicies(ofProposed, rowEnv, rowShapesOf(change).insert),
     hasSubqueries: scalarsOfChange(change).some(hasSubquery),
     flushesEachBatch: change.onConflict !== undefined && !isPlainSource(change),
+    isRowByRow: insertsRowByRow(change),
     mayBatchUpserts: mayBatchUpserts(change),
     bufferedTable: writesPlainly(change) ? unlessCallingOut(table) : undefined,
   };

@@ -2,6 +2,7 @@
  * The parts that insert-rows.ts, update-rows.ts, delete-rows.ts and merge-rows.ts share: target rows and RETURNING.
  *
  * UPDATE and DELETE read their target rows before they write any, so no row is visited twice (the Halloween problem).
+ * The exceptions are in change-batches.ts and row-by-row.ts.
  * All other reads go through the statement's view (statement-view.ts), so the loops here write each row as it comes.
  * RETURNING rows are buffered until the change is complete. If a statement has several changes, a row that one has
  * written is skipped by the others.

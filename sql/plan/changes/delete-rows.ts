@@ -23,10 +23,10 @@ export function* deleteRows(
   work: DeleteWork,
   writer: RowWriter,
   frame: Frame,
+  returned = new Returned(work.returning, frame),
 ): Steps<Changed> {
   const { target } = work;
   const changer = changerOf(writer, frame);
-  const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   const { together } = frame.execution;
   const ahead = work.hasSubqueries

@@ -58,6 +58,8 @@ export interface InsertWork {
   readonly mayBatchUpserts: boolean;
   /** True if the rows must be written before the source is asked for more. */
   readonly flushesEachBatch: boolean;
+  /** True if each row must be written before the next one is computed. */
+  readonly isRowByRow: boolean;
   /** True if an expression outside the source has a subquery. */
   readonly hasSubqueries: boolean;
   /** See `InsertBuffer.table`. */
@@ -208,8 +210,9 @@ class Inserter implements InsertBuffer {
 
   /** True if nothing happens between the evaluation of a row and its entry into the batch. */
   get isPlain(): boolean {
-    const { conflict, policies } = this.#work;
-    const hasHooks = (conflict ?? this.#writer.approver) !== undefined || policies.length > 0;
+    const { conflict, policies, isRowByRow } = this.#work;
+    const hasHooks =
+      (conflict ?? this.#writer.approver) !== undefined || policies.length > 0 || isRowByRow;
     return !hasHooks && !this.returned.suspendsPerRow && !this.#frame.execution.isOneOfMany;
   }
 
@@ -238,7 +241,7 @@ class Inserter implements InsertBuffer {
       return;
     }
     this.#batch.push(this.#meter.add(row));
-    if (this.#meter.isFull) yield* this.flush();
+    if (this.#meter.isFull || this.#work.isRowByRow) yield* this.flush();
   }
 
   *flush(): Steps<void> {
@@ -253,6 +256,8 @@ class Inserter implements InsertBuffer {
     if (hold !== undefined && !isFull && this.#count === 0) hold(this.#writer, rows);
     else yield* this.#writer.insert(rows, isAlone);
     this.#count += rows.length;
+    if (this.#work.isRowByRow)
+      yield* enforcePolicies(this.#work.policies, must(rows[0]), this.#frame, true);
     if (this.returned.isWanted) yield* this.#returnAll(rows);
   }
 
@@ -354,6 +359,8 @@ class Inserter implements InsertBuffer {
       if (conflict.ofInserted.length > 0)
         yield* enforcePolicies(conflict.ofInserted, row, this.#frame);
       yield* wait(writer.insertChecked(row));
+      if (conflict.ofInserted.length > 0)
+        yield* enforcePolicies(conflict.ofInserted, row, this.#frame, true);
       this.#touched.add(writer.keyOf(row));
       this.#count++;
       yield* this.#return(row);
@@ -405,7 +412,10 @@ class Inserter implements InsertBuffer {
     yield* enforcePolicies(update.ofNew, after, frame);
     yield* changer.confirm({ key, row: before }, 'updated');
     yield* this.#writer.update(key, before, after);
-    if (update.ofWritten.length > 0) yield* enforcePolicies(update.ofWritten, after, frame);
+    if (update.ofWritten.length > 0) {
+      yield* enforcePolicies(update.ofWritten, after, frame);
+      yield* enforcePolicies(update.ofWritten, after, frame, true);
+    }
     this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
     this.#updated++;

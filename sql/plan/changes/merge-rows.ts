@@ -63,6 +63,8 @@ export interface MergeWork {
   readonly returnsKey: boolean;
   readonly hasSubqueries: boolean;
   readonly hasAfterTriggers: boolean;
+  /** True if each row must be written before the conditions of the next one are evaluated. */
+  readonly isRowByRow: boolean;
 }
 
 export interface CaseWork {
@@ -93,16 +95,21 @@ export function mergeRows(
   return withBufferedInserts(
     frame.execution.related.triggers,
     { table: undefined, flush: () => merger.flush() },
-    mergeAll(source, merger, frame),
+    mergeAll(source, merger, frame, work.isRowByRow ? 1 : BATCH_ROWS.value),
   );
 }
 
-function* mergeAll(source: Operator, merger: Merger, frame: Frame): Steps<Changed> {
+function* mergeAll(
+  source: Operator,
+  merger: Merger,
+  frame: Frame,
+  batchRows: number,
+): Steps<Changed> {
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
-      for (let at = 0; at < batch.length; at += BATCH_ROWS.value) {
-        const rows = batch.slice(at, at + BATCH_ROWS.value);
+      for (let at = 0; at < batch.length; at += batchRows) {
+        const rows = batch.slice(at, at + batchRows);
         yield* merger.add(rows);
         yield* yielder.after(rows.length);
       }
@@ -164,6 +171,7 @@ class Merger {
       if (newKeys !== undefined) yield* newKeys.before(at);
       const changed = yield* ahead.during(this.#do(each, newKeys?.locks), at);
       if (changed === undefined) continue;
+      if (this.#work.isRowByRow) yield* enforcePolicies(each.rule.ofNew, changed, frame, true);
       this.count++;
       if (this.returned.isWanted) yield* ahead.during(this.#return(each, changed), at);
     }
@@ -306,7 +314,7 @@ class Merger {
       const made = this.#writer.completed(approved);
       yield* enforcePolicies(ofNew, made, frame);
       this.#inserted.push(this.#meter.add(made));
-      if (this.#meter.isFull) yield* this.flush();
+      if (this.#meter.isFull || this.#work.isRowByRow) yield* this.flush();
       return made;
     }
     const key = row[this.#work.target.key] as Key;

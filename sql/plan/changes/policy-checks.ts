@@ -14,11 +14,14 @@ import type { Row } from '../../types/datum.ts';
 import type { RowShape } from '../../exec/constraints/constraint-details.ts';
 import { rowDetail } from '../../exec/constraints/constraint-details.ts';
 import { fetchingOnDemand } from '../../exec/tables/unfetched-values.ts';
+import { seesOwnWrites } from '../../algebra/walk.ts';
 
 export interface CompiledPolicy {
   readonly check: PolicyCheck;
   readonly condition: Compiled;
   readonly shape: RowShape;
+  /** True for a view's check option with a volatile function, which must see the row itself, as in PostgreSQL. */
+  readonly isAfterWrite: boolean;
 }
 
 /** Compiles policy conditions. `env` must describe the table's columns. */
@@ -31,19 +34,27 @@ export function compilePolicies(
     check,
     condition: env.compileOffloading(check.condition),
     shape,
+    isAfterWrite: isAfterWrite(check),
   }));
+}
+
+export function isAfterWrite({ isOfView, subject, condition }: PolicyCheck): boolean {
+  return isOfView === true && subject === 'new row' && seesOwnWrites(condition);
 }
 
 /**
  * Throws 42501, 44000 or 55000 for the first policy or view check that `row` violates. `row` must contain all columns
- * of the table.
+ * of the table. `isWritten` selects the checks that follow the write, instead of the others.
  */
 export function* enforcePolicies(
   policies: readonly CompiledPolicy[],
   row: Row,
   frame: Frame,
+  isWritten = false,
 ): Steps<void> {
-  for (const { check, condition, shape } of policies) {
+  for (const policy of policies) {
+    if (policy.isAfterWrite !== isWritten) continue;
+    const { check, condition, shape } = policy;
     if (yield* evaluating(() => condition(row, frame) === true)) continue;
     if (check.isOfView !== true) throw policyViolation(check);
     if (check.subject === 'row in conflict') throw notVisible(check.table);

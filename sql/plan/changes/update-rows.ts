@@ -70,21 +70,22 @@ function* updateWithKeys(
   return yield* updateEach(rows, work, writer, frame);
 }
 
-function* updateEach(
+export function* updateEach(
   rows: RowStore,
   work: UpdateWork,
   writer: RowWriter,
   frame: Frame,
+  returned = new Returned(work.returning, frame),
 ): Steps<Changed> {
   const { together } = frame.execution;
   const { target } = work;
   const changer = changerOf(writer, frame);
-  const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   const newKeys = rows.count > 1 ? yield* assignedKeys(rows, work, writer, frame) : undefined;
   const ahead = work.hasSubqueries ? updatesAhead(rows, work, returned, frame) : NO_RUNAHEAD;
   const assign = (before: Row, row: Row): Row => assigned(before, work.set, row, frame);
   const rowCount = rows.count;
+  const checksWritten = work.policies.some(({ isAfterWrite }) => isAfterWrite);
   let count = 0;
   for (let i = 0; i < rowCount; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
@@ -108,6 +109,7 @@ function* updateEach(
     }
     const writing = writer.update(key, before, after, newKeys?.locks);
     if (writing !== NO_STEPS) yield* writing;
+    if (checksWritten) yield* enforcePolicies(work.policies, after, frame, true);
     if (work.returning !== undefined) {
       const seen = replaced(row, target, after);
       if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);

@@ -65,6 +65,8 @@ import { endDeferral } from '../conflicts/end-deferral.ts';
 import { checkStatement } from '../conflicts/newer-rows.ts';
 import { checkReadOnly, openPlan } from '../run/open-plan.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
+import { domainsSeeWrites } from '../../compile/domain-checks.ts';
+import { checksSeeWrites } from '../../compile/table-checks.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -272,6 +274,7 @@ function* copyIn(
     where,
     triggers: ctx.triggers,
     counts: call.counts,
+    isRowByRow: checksSeeWrites(tablesOf(into)) || domainsSeeWrites(table),
   };
   const count = yield* copyFrom(target, input, format, ports);
   scope.end();
