@@ -1,7 +1,7 @@
 /**
  * Implements WHERE CURRENT OF. A cursor's rows get extra hidden columns with the keys of the table rows that they come
- * from. UPDATE and DELETE then look up the key of the last fetched row. As in PostgreSQL, this works for the tables
- * that the query locks or, if it locks none, for a single table that is read without sorting.
+ * from. UPDATE and DELETE then look up the key that the last fetched row has now (key-changes.ts). As in PostgreSQL,
+ * this works for the tables that the query locks or, if it locks none, for a single table that is read without sorting.
  */
 import { must } from '../../../base/assert.ts';
 import type { Rel, RelColumn, ScanRel } from '../../algebra/rel.ts';

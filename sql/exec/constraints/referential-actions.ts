@@ -359,7 +359,8 @@ export class ReferentialActionHandler implements EventHandler {
     const { tables, ctx } = this.#context.ports;
     const watcher = yield* this.#context.watcherOf(scope, table);
     const checks = tables.checksOf(table, ctx);
-    return new TableWriter(table, { ...shared, checks, watcher, lockGuard: tables.lockGuard });
+    const { lockGuard, keyChanges } = tables;
+    return new TableWriter(table, { ...shared, checks, watcher, lockGuard, keyChanges });
   }
 }
 

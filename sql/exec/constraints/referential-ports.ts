@@ -12,6 +12,7 @@ import type { LockGuard } from '../tables/lock-guard.ts';
 import type { CompiledCheck } from '../tables/row-entries.ts';
 import type { TriggerHost } from '../triggers/trigger-host.ts';
 import type { RowRead, RowWrite } from '../scan-tally.ts';
+import type { KeyChanges } from '../tables/key-changes.ts';
 
 /** Access to tables that a statement does not name, but reaches through foreign keys or triggers. */
 export interface RelatedTables {
@@ -44,6 +45,8 @@ export interface RelatedTables {
   readonly triggers: TriggerHost;
   /** Absent without a session. */
   readonly lockGuard?: LockGuard;
+  /** Absent without a session. */
+  readonly keyChanges?: KeyChanges;
   /** The deferred constraint checks of the transaction. */
   readonly deferred: DeferredConstraints;
 }

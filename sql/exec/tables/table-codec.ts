@@ -170,6 +170,13 @@ export class TableCodec {
     return (this.#virtualValues[ordinal] ??= generatedValue(table, columnAt(table, ordinal)))(row);
   }
 
+  /** Returns the key of the row whose primary key columns have these values. */
+  keyOfValues(values: Row): Key {
+    const row = new Array<Datum>(this.table.columns.length).fill(null);
+    for (const [i, ordinal] of this.primaryOrdinals.entries()) row[ordinal] = values[i] ?? null;
+    return this.primaryKey(row);
+  }
+
   primaryKey(row: Row): Key {
     return (this.prefix + this.primaryPieces(row) + ROW_END) as Key;
   }

@@ -69,6 +69,7 @@ import {
 import { fetchAfter, fetchInto, slotsOf } from './unfetched-values.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { KeyChanges } from './key-changes.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
 const PREFETCHED_ROWS_MAX = threshold('table-writer.PREFETCHED_ROWS_MAX', 32, 1);
@@ -155,6 +156,8 @@ export interface WriterPorts {
   readonly yielding?: YielderPorts;
   /** Collects the keys of the rows that are written. */
   readonly written?: RowKeySet | undefined;
+  /** Needed by a writer that may update or delete the row of a cursor. */
+  readonly keyChanges?: KeyChanges | undefined;
 }
 
 interface CheckedRows {
@@ -449,7 +452,7 @@ export class TableWriter {
       mayRepeatLargeValue(found.writes[0]?.value)
     )
       return this.#updateWaiting(update, found, upcoming);
-    const writing = this.#putUpdated(key, found.writes);
+    const writing = this.#putUpdated(key, after, found.writes);
     return writing === undefined ? NO_STEPS : wait(writing);
   }
 
@@ -469,7 +472,7 @@ export class TableWriter {
       const used = firstUsed(unused, yield* this.#readUpdatedKeys(unused, upcoming));
       if (used !== undefined) throw this.#duplicate(used, after);
     }
-    const writing = this.#putUpdated(key, writes);
+    const writing = this.#putUpdated(key, after, writes);
     if (writing instanceof Promise) yield* wait(writing);
     if (watcher === undefined) return;
     if (hasUnfetched(before) || hasUnfetched(after))
@@ -478,7 +481,8 @@ export class TableWriter {
     yield* wait(watcher.afterWrite());
   }
 
-  #putUpdated(key: Key, writes: readonly KeyWrite[]): MaybePromise<void> {
+  #putUpdated(key: Key, after: Row, writes: readonly KeyWrite[]): MaybePromise<void> {
+    this.#ports.keyChanges?.add(this.table, key, after);
     this.#ports.written?.add(key).add(must(writes[0]).key);
     return applyWrites(this.#writes, writes, this.codec.fence);
   }
@@ -510,7 +514,9 @@ export class TableWriter {
     requireNotRefused(this.table, 'update');
     const readNewKeys = this.#readUpdatedKeys.bind(this);
     const duplicate = (key: Key, row: Row): SqlError => this.#duplicate(key, row);
-    const { txn } = this.#ports;
+    const { txn, keyChanges } = this.#ports;
+    if (keyChanges?.isWatched(this.table) === true)
+      for (const { key, after } of updates) keyChanges.add(this.table, key, after);
     const ports = { codec: this.codec, txn, readNewKeys, writes: this.#writes, yielder, duplicate };
     return updateBatch(ports, updates);
   }
@@ -536,6 +542,7 @@ export class TableWriter {
   /** The part of `remove` that deletes the row and its index entries. The row must be whole. */
   erase(key: Key, before: Row): MaybePromise<void> {
     this.#ports.written?.add(key);
+    this.#ports.keyChanges?.add(this.table, key, undefined);
     return applyWrites(
       this.#writes,
       deleteWrites(this.codec, detachedKey(key), before),

@@ -202,6 +202,7 @@ export function writerFor(
   return new TableWriter(table, {
     txn: txnOf(frame),
     lockGuard: execution.related.lockGuard,
+    keyChanges: execution.related.keyChanges,
     lock: execution.lock,
     format: execution.evalContext,
     shapes,

@@ -400,7 +400,8 @@ export class SessionEvalContext implements EvalContext {
   }
 
   currentRow(cursor: string, table: NamedTable): readonly Datum[] {
-    return this.#ctx.portals.currentRow(cursor, table);
+    const { portals, block } = this.#ctx;
+    return portals.currentRow(cursor, table, (key) => block?.txn.wrote(key) === true);
   }
 
   get queryText(): string {

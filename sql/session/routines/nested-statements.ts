@@ -278,6 +278,8 @@ class NestedRun implements DataStatement<NestedRows> {
           const count = row === undefined ? 0 : 1;
           if (args !== undefined)
             ctx.related.countChanges(program.compiled.table.id, args.write, count);
+          if (args?.write === 'delete' && count > 0)
+            ctx.portals.keyChanges.add(program.compiled.table, must(args.key), undefined);
           const rows = row === undefined || columns === undefined ? NO_ROWS : [row];
           return new FewRows(columns, rows, count);
         }

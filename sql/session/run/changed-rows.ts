@@ -5,7 +5,6 @@ import { type Steps, wait } from '../../../base/steps.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { KvReads, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { type TableCodec, codecOf } from '../../exec/tables/table-codec.ts';
-import { emptyRow } from '../../exec/tables/table-writer.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowTest } from './cursor-rows.ts';
@@ -28,15 +27,9 @@ export function* changedRowTest(
   const keysOf = (row: Row): Key[] =>
     locked.map(({ tableId, slots, isInTree }) => {
       const values = slots.map((slot) => row[slot] ?? null);
-      return isInTree ? (values[0] as Key) : primaryKey(codecOf(must(tables.get(tableId))), values);
+      return isInTree ? (values[0] as Key) : codecOf(must(tables.get(tableId))).keyOfValues(values);
     });
   return (row) => isChanged(txn, declared, keysOf(row), codecAt);
-}
-
-function primaryKey(codec: TableCodec, values: Row): Key {
-  const row = emptyRow(codec.table);
-  for (const [i, ordinal] of codec.primaryOrdinals.entries()) row[ordinal] = values[i] ?? null;
-  return codec.primaryKey(row);
 }
 
 function* isChanged(

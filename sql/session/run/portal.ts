@@ -8,6 +8,7 @@ import type { PreparedStatement } from './prepared-statement.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { CursorKey, Plan } from '../../plan/statement-planner.ts';
 import type { RowStream } from './row-stream.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
 
 /** The text and options of a DECLARE statement. */
 export interface Declared {
@@ -17,7 +18,11 @@ export interface Declared {
   readonly createdMicros: bigint;
 }
 
-const NO_KEYS: readonly CursorKey[] = [];
+interface TableKey extends CursorKey {
+  readonly table: TableDescriptor;
+}
+
+const NO_KEYS: readonly TableKey[] = [];
 
 export class Portal {
   readonly name: string;
@@ -33,7 +38,7 @@ export class Portal {
   rows: RowStream | undefined;
   columns: readonly ResultColumn[] | undefined;
   /** Identifies the table rows behind each result row, for WHERE CURRENT OF. */
-  keys: readonly CursorKey[] = NO_KEYS;
+  keys: readonly TableKey[] = NO_KEYS;
   /** Set once the portal is used as a cursor, through DECLARE or FETCH. */
   cursor: CursorRows | undefined;
   /** True once all rows have been returned. Executing the portal again returns none. */

@@ -168,9 +168,11 @@ function* runChange(
     if (isOwn && plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
     let row = args && program.runIn(frame, args);
     if (row instanceof Promise) row = yield* wait(row);
-    if (args !== undefined && row !== undefined)
+    if (args !== undefined && row !== undefined) {
       ctx.related.countChanges(program.compiled.table.id, args.write, 1);
-    else if (program.isQuery) return undefined;
+      if (args.write === 'delete')
+        ctx.portals.keyChanges.add(program.compiled.table, must(args.key), undefined);
+    } else if (program.isQuery) return undefined;
     if (showsRow && unconfirmed.pending !== undefined) yield* unconfirmed.confirm();
     countRoute(ctx, isOwn ? 'row in its own transaction' : 'row in the block');
     return { plan, row };

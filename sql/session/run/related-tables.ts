@@ -24,7 +24,13 @@ import { frameOf } from '../../compile/frame.ts';
 export function relatedTables(
   ctx: CatalogContext &
     SessionWith<
-      'databaseCounts' | 'isInRoutine' | 'time' | 'triggers' | 'shared.planner' | 'shared.usage'
+      | 'databaseCounts'
+      | 'isInRoutine'
+      | 'portals'
+      | 'time'
+      | 'triggers'
+      | 'shared.planner'
+      | 'shared.usage'
     >,
 ): RelatedTables {
   const { planner, catalogCache, usage } = ctx.shared;
@@ -45,6 +51,7 @@ export function relatedTables(
     forget: (id) => catalogCache.forget(id),
     triggers,
     lockGuard: new SessionLockGuard(ctx),
+    keyChanges: ctx.portals.keyChanges,
     countChanges(id, kind, rows): void {
       ctx.block?.changes.add(id, kind, rows);
       if (rows > 0 && ctx.isInRoutine) triggers.noteWritten(id);

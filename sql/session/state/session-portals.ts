@@ -1,7 +1,7 @@
 /**
  * The portals of a session by name, both those created by Bind and cursors. Most end with their transaction. A cursor
- * WITH HOLD outlives it, once its rows have been materialized. Cursors are numbered in order of creation, so a
- * savepoint only has to record a number.
+ * WITH HOLD outlives it, once its rows have been materialized. Cursors and key changes are numbered in one
+ * sequence, so a savepoint only has to record a number.
  */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -15,6 +15,9 @@ import type { Portal } from '../run/portal.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { SessionMemory } from './session-memory.ts';
 import { NO_STEPS } from '../../../base/steps.ts';
+import { must } from '../../../base/assert.ts';
+import type { Key } from '../../../base/span.ts';
+import { KeyChanges } from '../../exec/tables/key-changes.ts';
 
 const PORTALS_MAX = 1000;
 /** Estimated size of a portal's operators. They account for their rows separately. */
@@ -24,9 +27,11 @@ export interface PortalsMark {
   /** The named portals that were open, each with its number of uses. */
   readonly uses: readonly (readonly [Portal, number])[];
   readonly generatedNames: number;
+  /** The position in `keyChanges`. */
+  readonly count: number;
 }
 
-const NO_CURSORS: PortalsMark = { uses: [], generatedNames: 0 };
+const NO_CURSORS: PortalsMark = { uses: [], generatedNames: 0, count: Infinity };
 
 export class SessionPortals {
   /** Nearly every statement replaces the unnamed portal, so it is kept outside the map. Only this class assigns it. */
@@ -35,7 +40,7 @@ export class SessionPortals {
   readonly #numbers = new Map<Portal, number>();
   /** The memory charged for each named portal. A routine may later append to an array among the parameters. */
   readonly #chargedBytes = new Map<Portal, number>();
-  #last = 0;
+  readonly keyChanges = new KeyChanges();
   #generatedNames = 0;
   #budget: MemoryBudget | undefined;
   readonly #memory: SessionMemory;
@@ -77,7 +82,7 @@ export class SessionPortals {
     const hasNamed = this.#byName.size > 0;
     if (!hasNamed && this.#generatedNames === 0) return NO_CURSORS;
     const uses = hasNamed ? Array.from(this.all(), (each) => [each, each.uses] as const) : [];
-    return { uses, generatedNames: this.#generatedNames };
+    return { uses, generatedNames: this.#generatedNames, count: this.count };
   }
 
   /** A cursor that was opened after the mark does not matter, because the rollback closes it. */
@@ -85,13 +90,18 @@ export class SessionPortals {
     return uses.every(([portal, count]) => portal.uses === count);
   }
 
-  rewind({ generatedNames }: PortalsMark): void {
+  rewind({ generatedNames, count }: PortalsMark): void {
+    this.keyChanges.rollbackTo(count);
     this.#generatedNames = generatedNames;
   }
 
-  /** Returns the key of the row of `table` that the cursor is on, for WHERE CURRENT OF. */
-  currentRow(name: string, table: NamedTable): readonly Datum[] {
-    const { cursor, keys, isOfTransaction } = this.mustGet(name);
+  /**
+   * Returns the key of the row of `table` that the cursor is on, for WHERE CURRENT OF. It is empty if the row has been
+   * deleted. `wrote` tells whether the transaction may have written a key.
+   */
+  currentRow(name: string, table: NamedTable, wrote: (key: Key) => boolean): readonly Datum[] {
+    const portal = this.mustGet(name);
+    const { cursor, keys, isOfTransaction } = portal;
     const fail = (what: string): SqlError =>
       new SqlError(SQLSTATE.INVALID_CURSOR_STATE, `cursor "${name}" ${what}`);
     if (!isOfTransaction) throw fail('is held from a previous transaction');
@@ -109,7 +119,12 @@ export class SessionPortals {
     }
     const row = cursor?.current;
     if (row === undefined) throw fail('is not positioned on a row');
-    return key.slots.map((slot) => row[slot] ?? null);
+    const read = key.slots.map((slot) => row[slot] ?? null);
+    const now = this.keyChanges.follow(key.table, read, must(this.#numbers.get(portal)), wrote);
+    if (now !== 'forgotten') return now === 'deleted' ? [] : now;
+    const message = `cannot find the current row of cursor "${name}" after so many deletions and key changes`;
+    const hint = 'Select the row by its primary key instead.';
+    throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message, { hint });
   }
 
   *all(): IterableIterator<Portal> {
@@ -129,7 +144,15 @@ export class SessionPortals {
       this.#chargedBytes.set(portal, bytes);
       this.#byName.set(name, portal);
     }
-    if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);
+    if (portal.declared !== undefined) this.#numbers.set(portal, ++this.keyChanges.position);
+    if (portal.keys.length > 0) this.#watchKeys();
+  }
+
+  #watchKeys(): void {
+    const cursors = this.#numbers.keys().filter(isOfTransaction);
+    this.keyChanges.watch(
+      new Set(cursors.flatMap(({ keys }) => keys.map(({ tableId }) => tableId))),
+    );
   }
 
   checkNew(name: string): void {
@@ -157,6 +180,7 @@ export class SessionPortals {
       this.#byName.delete(portal.name);
     }
     if (portal.declared !== undefined) this.#numbers.delete(portal);
+    if (portal.keys.length > 0) this.#watchKeys();
   }
 
   /** Closes the portals that match `isWanted`, except one that is running. */
@@ -172,14 +196,15 @@ export class SessionPortals {
     for (const { name } of [...this.all()]) this.close(name);
   }
 
-  /** The number of the last declared cursor, which serves as a mark for `closeSince`. */
+  /** The number of the last cursor or key change, which serves as a mark for `closeSince`. */
   get count(): number {
-    return this.#last;
+    return this.keyChanges.position;
   }
 
-  /** Closes the cursors that were declared since the mark `count`. */
+  /** Closes the cursors that were declared since the mark `count`, and forgets the key changes since then. */
   closeSince(count: number): void {
-    if (count >= this.#last) return;
+    if (count >= this.count) return;
+    this.keyChanges.rollbackTo(count);
     for (const [portal, number] of [...this.#numbers]) {
       if (number > count) this.close(portal.name);
     }
@@ -204,12 +229,14 @@ export class SessionPortals {
     portal.isOfTransaction = false;
     // No mark is below 0, so `closeSince` skips it.
     this.#numbers.set(portal, 0);
+    this.#watchKeys();
   }
 
   onCommitted(): void {
     if (this.#numbers.size > 0) {
       for (const portal of this.#numbers.keys())
         if (portal.declared?.isHeld === true) portal.isOfTransaction = false;
+      this.#watchKeys();
     }
     this.closeIdle(isOfTransaction);
   }

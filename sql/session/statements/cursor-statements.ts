@@ -21,6 +21,7 @@ import { Yielder } from '../../exec/operator.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
 import type { FromItem } from '../../parser/ast/ast.ts';
 import type { Runner } from './runner.ts';
+import { must } from '../../../base/assert.ts';
 
 export function* declareCursor(
   { ctx, planned }: Runner,
@@ -53,7 +54,10 @@ export function* declareCursor(
     throw error;
   }
   portal.open(opened, cursorOf(ctx, opened, keeping, isChanged));
-  portal.keys = opened.plan.cursorKeys.filter(({ isInTree }) => !isInTree);
+  const { cursorKeys, tables } = opened.plan;
+  portal.keys = cursorKeys
+    .filter(({ isInTree }) => !isInTree)
+    .map((key) => ({ ...key, table: must(tables.find(({ id }) => id === key.tableId)) }));
   try {
     ctx.portals.add(portal);
   } catch (error) {
