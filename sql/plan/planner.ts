@@ -215,6 +215,7 @@ function* planQuery(
   },
   {
     isCursor = false,
+    isLoop = false,
     isSuspending = isCursor,
     variables,
     firstRows,
@@ -231,7 +232,8 @@ function* planQuery(
   const bound = onPartitions(ctx, secured, partitions);
   const parameterTypes = ctx.parameters.finish();
   const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);
-  const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
+  const hasKeys = isCursor || (isLoop && onlyLocks(bound));
+  const { rel: whole, behind } = hasKeys ? withRowKeys(ctx, bound) : { rel: bound, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
   yield STAGE_ROWS;
   const rel = yield* optimize(
@@ -247,7 +249,7 @@ function* planQuery(
   }
   const ids = [...query.columns, ...behind.flatMap(({ columns }) => columns)].map(({ id }) => id);
   builder.found.hasChangesWithin = changes;
-  const late = isCursor || changes ? [] : lateResults(rel, query.columns);
+  const late = hasKeys || changes ? [] : lateResults(rel, query.columns);
   builder.found.isUnread = unreadColumns(rel, late.length === 0 ? ids : []);
   const goal = goalOfCaller(rel, isCursor ? 'cursor' : firstRows);
   const node = builder.build(rel, new Set(ids), undefined, Infinity, goal);
@@ -336,6 +338,12 @@ function* planQuery(
     },
     outline,
   };
+}
+
+/** Whether a query locks rows and changes none. */
+function onlyLocks(rel: Rel): boolean {
+  const parts = relsIn(rel);
+  return parts.some(({ kind }) => kind === 'lock') && !parts.some(({ kind }) => kind === 'change');
 }
 
 /**

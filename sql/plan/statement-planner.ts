@@ -52,6 +52,8 @@ export interface PlanRequest {
   readonly firstRows?: number | undefined;
   /** True for a cursor's query. Its rows also carry the keys of the underlying table rows, for `WHERE CURRENT OF`. */
   readonly isCursor?: boolean | undefined;
+  /** True for the query of a FOR loop. If it locks rows, they carry their keys like those of a cursor. */
+  readonly isLoop?: boolean | undefined;
   /** True if other statements may run before the last row is fetched. */
   readonly isSuspending?: boolean | undefined;
   /** Parameter values, given for a custom plan that is valid only for these values. */

@@ -106,10 +106,11 @@ function compileBegin(compiler: Compiler, iteration: Of<'integers' | 'rows' | 'e
       return new RowIterator(rows, targets);
     };
   }
-  const statementIn = compileSource(compiler, source);
+  const statementIn = compileSource(compiler, source, { isLoop: true });
   return (activation) => {
     const statement = statementIn(activation);
     const rows = activation.host.once(() => inStatement(statement.open(true), statement.text));
+    if (!activation.mayCommit) rows.fetchInGroups?.();
     if (rows.columns !== undefined) return new RowIterator(rows, targets);
     rows.close();
     throw noRows(statement);

@@ -32,7 +32,7 @@ import { plannedOf } from '../parser/planned-statement.ts';
 const NOTHING: Outcome = { columns: undefined, first: undefined, count: 0 };
 
 /** How the rows of a statement are going to be fetched. */
-type Fetching = Pick<StatementText, 'firstRows' | 'isCursor'>;
+type Fetching = Pick<StatementText, 'firstRows' | 'isCursor' | 'isLoop'>;
 
 /**
  * Compiles a static statement or an EXECUTE. The result is a list because an EXECUTE string may contain any number of
@@ -41,7 +41,7 @@ type Fetching = Pick<StatementText, 'firstRows' | 'isCursor'>;
 function compileAll(
   compiler: Compiler,
   source: RowSource,
-  { firstRows, isCursor }: Fetching,
+  { firstRows, isCursor, isLoop }: Fetching,
 ): (activation: Activation) => readonly Runnable[] {
   if (source.kind === 'query') {
     if (isTransactionCommand(source.query.parsed)) {
@@ -50,7 +50,7 @@ function compileAll(
       };
     }
     const statement = new StaticStatement(
-      { ...source.query, firstRows, isCursor },
+      { ...source.query, firstRows, isCursor, isLoop },
       compiler.conflict,
     );
     return (activation) => [statement.in(activation)];
@@ -71,7 +71,9 @@ function compileAll(
     if (statements.some(isTransactionCommand))
       throw notSupported('EXECUTE of transaction commands is not implemented');
     try {
-      return statements.map((parsed) => dynamicStatement(activation, { text, parsed }, values));
+      return statements.map((parsed) =>
+        dynamicStatement(activation, { text, parsed, isLoop }, values),
+      );
     } catch (error) {
       throw error instanceof SqlError ? withStatement(error, text) : error;
     }

@@ -35,6 +35,8 @@ export interface StatementText {
   readonly firstRows?: number | undefined;
   /** True for the query of a cursor. */
   readonly isCursor?: boolean | undefined;
+  /** True for the query of a FOR loop. */
+  readonly isLoop?: boolean | undefined;
 }
 
 export interface NestedStatement<Plan = HostPlan> extends StatementText {
@@ -76,6 +78,8 @@ export interface NestedRows {
   next(): Steps<Row | undefined>;
   /** Takes the next row if it is in memory. Otherwise, and after the last row, the caller must use `next`. */
   tryNext?(): Row | undefined;
+  /** Called before the first row by a FOR loop that cannot commit. See locked-loop-rows.ts. */
+  fetchInGroups?(): void;
   /** Buffers the remaining rows so that the transaction can end. */
   materialize?(): Steps<void>;
   close(): void;

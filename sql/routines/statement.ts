@@ -56,6 +56,7 @@ class StaticExecution implements Runnable, NestedStatement {
   readonly parsed: StatementText['parsed'];
   readonly firstRows: number | undefined;
   readonly isCursor: boolean | undefined;
+  readonly isLoop: boolean | undefined;
   readonly parameters: Row;
   readonly allowsVariants = true;
   isInterleaved = false;
@@ -68,6 +69,7 @@ class StaticExecution implements Runnable, NestedStatement {
     this.parsed = sql.parsed;
     this.firstRows = sql.firstRows;
     this.isCursor = sql.isCursor;
+    this.isLoop = sql.isLoop;
     this.parameters = activation.values.slice();
     this.#statement = statement;
     this.#activation = activation;
@@ -193,18 +195,19 @@ export function dynamicStatement(
 
 function plannedOnce(
   { host }: Activation,
-  { text, parsed: written }: StatementText,
+  { text, parsed: written, isLoop }: StatementText,
   variables: Variables,
   parameters: Row,
   isStandalone = false,
   given: Runnable['given'] = () => [],
 ): Runnable {
   function open(isInterleaved: boolean, statement = written.statement): Steps<NestedRows> {
-    const own = { text, parsed: { ...written, statement } };
+    const own = { text, parsed: { ...written, statement }, isLoop };
     const plan = (): Steps<HostPlan> => planOf(host, own, variables);
     return host.execute({
       text,
       parsed: own.parsed,
+      isLoop,
       variables: () => variables,
       parameters,
       plan,

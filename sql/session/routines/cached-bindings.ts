@@ -75,7 +75,7 @@ export function* bindCacheable<T>(
  */
 export function* planCacheable(
   ctx: SessionContext,
-  { text, parsed, firstRows, isCursor }: StatementText,
+  { text, parsed, firstRows, isCursor, isLoop }: StatementText,
   variables: Variables,
   isRun = true,
   sample = genericSample(ctx),
@@ -96,6 +96,7 @@ export function* planCacheable(
     statisticsOf,
     firstRows,
     isCursor,
+    isLoop,
   };
   const { value: plan, names } = yield* withNames(ctx, (catalog) =>
     inStages(

@@ -42,6 +42,8 @@ import { planCacheable } from './cached-bindings.ts';
 import type { ChangeProgram } from '../../plan/programs/change-program.ts';
 import type { ReadProgram } from '../../plan/programs/read-program.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { changedRowTests } from '../run/changed-rows.ts';
+import { LockedLoopRows } from './locked-loop-rows.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -309,7 +311,17 @@ class NestedRun implements DataStatement<NestedRows> {
     };
     const rows = must(yield* openPlan(this.#ctx, plan, opening));
     const changed = nested.parsed.statement.kind === 'query' ? undefined : rows.changed;
-    return new StreamedRows(this.#ctx, rows, plan.columns, changed);
+    try {
+      const tests =
+        plan.cursorKeys.length === 0
+          ? undefined
+          : yield* changedRowTests(this.#ctx.block?.txn, plan);
+      const stream = tests ? new LockedLoopRows(rows, plan.columns?.length ?? 0, tests) : rows;
+      return new StreamedRows(this.#ctx, stream, plan.columns, changed);
+    } catch (error) {
+      rows.close();
+      throw error;
+    }
   }
 }
 
@@ -365,7 +377,7 @@ class StreamedRows implements NestedRows {
   readonly columns: NestedRows['columns'];
   readonly changed: number | undefined;
   readonly #ctx: Pick<SessionContext, 'scratch' | 'settings'>;
-  readonly #stream: RowStream;
+  readonly #stream: RowStream | LockedLoopRows;
   readonly #removeNames: ((row: Row) => Row) | undefined;
   /** The rows that were still unread when the transaction ended. */
   #materialized: RowStore | undefined;
@@ -373,7 +385,7 @@ class StreamedRows implements NestedRows {
 
   constructor(
     ctx: Pick<SessionContext, 'scratch' | 'settings'>,
-    stream: RowStream,
+    stream: RowStream | LockedLoopRows,
     columns: NestedRows['columns'],
     changed: number | undefined,
   ) {
@@ -394,6 +406,10 @@ class StreamedRows implements NestedRows {
   tryNext(): Row | undefined {
     const row = this.#materialized === undefined ? this.#stream.tryNext() : undefined;
     return row && (this.#removeNames?.(row) ?? row);
+  }
+
+  fetchInGroups(): void {
+    if (this.#stream instanceof LockedLoopRows) this.#stream.isInGroups = true;
   }
 
   *materialize(): Steps<void> {

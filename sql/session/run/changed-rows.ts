@@ -1,4 +1,7 @@
-/** A cursor FOR UPDATE or FOR SHARE skips the rows that its own transaction has changed since it was declared. */
+/**
+ * A query FOR UPDATE or FOR SHARE whose rows are fetched in parts skips the rows that its own transaction has changed
+ * since it was opened. That applies to cursors, portals and FOR loops.
+ */
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
@@ -10,14 +13,21 @@ import type { Row } from '../../types/datum.ts';
 import type { RowTest } from './cursor-rows.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 
+export interface RowTests {
+  /** Whether the transaction has updated or deleted the row. */
+  readonly isChanged: RowTest;
+  /** Whether no row has its key any longer. */
+  readonly isGone: RowTest;
+}
+
 /**
- * Returns a test for rows that the transaction has changed since this call, which must be made when the cursor is
- * declared. Returns undefined if the cursor locks no rows.
+ * Returns tests for what the transaction does to rows after this call, which must be made when the query is opened.
+ * Returns undefined if the query locks no rows.
  */
-export function* changedRowTest(
+export function* changedRowTests(
   txn: SessionTxn | undefined,
   plan: Plan,
-): Steps<RowTest | undefined> {
+): Steps<RowTests | undefined> {
   const locked = plan.cursorKeys.filter(({ isLocked }) => isLocked);
   if (txn === undefined || locked.length === 0) return undefined;
   const declared = yield* wait(txn.view());
@@ -29,7 +39,22 @@ export function* changedRowTest(
       const values = slots.map((slot) => row[slot] ?? null);
       return isInTree ? (values[0] as Key) : codecOf(must(tables.get(tableId))).keyOfValues(values);
     });
-  return (row) => isChanged(txn, declared, keysOf(row), codecAt);
+  return {
+    isChanged: (row) => isChanged(txn, declared, keysOf(row), codecAt),
+    isGone: (row) => isGone(txn, keysOf(row), codecAt),
+  };
+}
+
+function* isGone(
+  txn: SessionTxn,
+  keys: readonly Key[],
+  codecAt: (key: Key) => TableCodec,
+): Steps<boolean> {
+  for (const key of keys) {
+    if (txn.wrote(key) && (yield* wait(txn.get(key, codecAt(key).keyFence))) === undefined)
+      return true;
+  }
+  return false;
 }
 
 function* isChanged(

@@ -46,6 +46,7 @@ import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { respond, runProgram, type ProgramResult } from './program-runner.ts';
 import { cachedPartitionPlan, keyOfNewPlan, partitionsOf } from './partition-plans.ts';
 import { genericSample, variantOf, cachedVariantOf } from './variant-plans.ts';
+import { openAsCursor } from './open-cursor.ts';
 
 export interface Source {
   readonly text: string;
@@ -129,7 +130,8 @@ export class PlannedRunner {
         const opening = isLastFetch ? { ...mode, maxRows: 0 } : mode;
         const opened = yield* this.#openPortal(portal, statement, opening, this.#asProgram(mode));
         if ('row' in opened) return yield* wait(respond(opened, mode.sink, mode.maxRows, portal));
-        portal.open(opened);
+        if (opened.plan.cursorKeys.length === 0) portal.open(opened);
+        else yield* openAsCursor(this.#ctx, portal, opened, 'no');
       }
       const rows = must(portal.rows);
       if (portal.columns !== undefined) mode.sink.columns(portal.columns);
@@ -176,21 +178,26 @@ export class PlannedRunner {
     const past = parsed && this.historicalReadsOf({ text, parsed, parameters });
     const plan = (): Steps<Executable> =>
       mode.maxRows > 0
-        ? this.#planSuspending(portal, statement, past)
+        ? this.#planSuspending(portal, statement, past, mode.maxRows)
         : this.#planPrepared(portal, statement, past);
     return this.start({ plan, past }, mode, instead);
   }
 
-  /** The client may run SET ROLE while the portal is suspended, so lookup functions must remain calls. */
+  /**
+   * The client may run SET ROLE while the portal is suspended, so lookup functions must remain calls. It may also
+   * change rows that the query has locked but not yet returned, which a cursor skips.
+   */
   *#planSuspending(
     portal: Portal,
     statement: PlannedStatement,
     past: HistoricalReads | undefined,
+    maxRows: number,
   ): Steps<Executable> {
     const usual = yield* this.#planPrepared(portal, statement, past);
-    if (usual.plan.hasInlinedLookups !== true) return usual;
+    const isCursor = mayLockUnfetchedRows(statement, usual.plan, maxRows);
+    if (!isCursor && usual.plan.hasInlinedLookups !== true) return usual;
     const { text, declaredTypes } = portal.prepared;
-    const source = { text, declaredTypes, isSuspending: true };
+    const source = { text, declaredTypes, isCursor, isSuspending: true };
     return yield* this.#planCursor(source, statement, portal.parameters, past);
   }
 
@@ -583,6 +590,14 @@ export class PlannedRunner {
       isSuspending: messageContext.isSuspending,
     });
   }
+}
+
+/** Whether a query locks rows, and may have more than the `maxRows` that the client fetches first. */
+function mayLockUnfetchedRows(statement: PlannedStatement, plan: Plan, maxRows: number): boolean {
+  if (statement.kind !== 'query' || plan.lockingRel === undefined) return false;
+  const { limit } = statement;
+  const fits = limit?.kind === 'number' && Number(limit.text) <= maxRows;
+  return !fits && !plan.hasChangesWithin && plan.program === undefined;
 }
 
 function withVariant(generic: Executable, plan: Plan): Executable {

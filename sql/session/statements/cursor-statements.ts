@@ -7,18 +7,14 @@ import type { Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CloseCursor, DeclareCursor, FetchCursor } from '../../parser/ast/ast-statement.ts';
-import { changedRowTest } from '../run/changed-rows.ts';
-import type { Keeping, RowTest } from '../run/cursor-rows.ts';
-import { CursorRows } from '../run/cursor-rows.ts';
+import type { Keeping } from '../run/cursor-rows.ts';
+import { cursorOf, openAsCursor } from '../run/open-cursor.ts';
 import { microsOf } from '../../exec/session-env.ts';
-import type { Opened } from '../run/planned-runner.ts';
 import { Portal } from '../run/portal.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
-import type { SessionContext, SessionWith, YieldContext } from '../state/session-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { requireTransactionBlock } from './block-checks.ts';
-import { Yielder } from '../../exec/operator.ts';
-import { RowStore } from '../../exec/spill/row-store.ts';
 import type { FromItem } from '../../parser/ast/ast.ts';
 import type { Runner } from './runner.ts';
 import { must } from '../../../base/assert.ts';
@@ -45,15 +41,7 @@ export function* declareCursor(
     text: text.slice(parsed.start, parsed.end).trim(),
     createdMicros: microsOf(ctx.time.statementMs),
   });
-  const keeping = keepingOf(statement, opened.plan.isReversible);
-  let isChanged: RowTest | undefined;
-  try {
-    isChanged = yield* changedRowTest(ctx.block?.txn, opened.plan);
-  } catch (error) {
-    opened.rows.close();
-    throw error;
-  }
-  portal.open(opened, cursorOf(ctx, opened, keeping, isChanged));
+  yield* openAsCursor(ctx, portal, opened, keepingOf(statement, opened.plan.isReversible));
   const { cursorKeys, tables } = opened.plan;
   portal.keys = cursorKeys
     .filter(({ isInTree }) => !isInTree)
@@ -65,18 +53,6 @@ export function* declareCursor(
     throw error;
   }
   return 'DECLARE CURSOR';
-}
-
-function cursorOf(
-  ctx: YieldContext & SessionWith<'portals' | 'settings' | 'keptMemory'>,
-  { rows, columns }: Pick<Opened, 'rows' | 'columns'>,
-  keeping: Keeping,
-  skips?: RowTest,
-): CursorRows {
-  const { workMemBytes } = ctx.settings.config;
-  const budget = ctx.portals.budget({ workMemBytes, memory: ctx.keptMemory.forStatement() });
-  const ports = { kept: new RowStore(budget, ctx), yielder: new Yielder(ctx), skips };
-  return new CursorRows(rows, columns?.length ?? 0, keeping, ports);
 }
 
 function keepingOf({ scroll }: DeclareCursor, isReversible: boolean): Keeping {
@@ -124,7 +100,8 @@ export function* fetchFrom(
   const { sink } = mode;
   portal.isRunning = true;
   try {
-    if (portal.rows === undefined) portal.open(yield* planned.openPortal(portal, mode));
+    if (portal.rows === undefined)
+      yield* openAsCursor(ctx, portal, yield* planned.openPortal(portal, mode), 'no');
     const { rows, columns } = portal;
     if (rows === undefined || columns === undefined) throw notRows(statement.name);
     portal.cursor ??= cursorOf(ctx, { rows, columns }, 'no');
