@@ -173,6 +173,8 @@ const NO_NAMES: CatalogNames = {
   collation: () => undefined,
 };
 
+const NO_STORED_NAMES: CatalogNames = { ...NO_NAMES, stored: 'definition' };
+
 export class BindContext {
   readonly text: string;
   readonly parameters: ParameterTypes;
@@ -367,7 +369,11 @@ export class BindContext {
     hasNames: boolean,
   ): BindContext | undefined {
     if (!this.#mayInline(routine)) return undefined;
-    const catalog = hasNames ? this.#statement.catalog : NO_NAMES;
+    const catalog = hasNames
+      ? this.#statement.catalog
+      : routine.standardPath === undefined
+        ? NO_NAMES
+        : NO_STORED_NAMES;
     return this.#inOther({ text: routine.body, catalog, variables }, [...this.#inlined, routine]);
   }
 

@@ -10,6 +10,11 @@ import type { FindConfiguration } from './types/search-objects.ts';
 
 export interface CatalogNames {
   /**
+   * Set if the names are those of SQL that the catalog stores. A definition is a view, a policy, a trigger's condition,
+   * a SQL-standard body or a parameter's default.
+   */
+  readonly stored?: 'definition' | 'check or default';
+  /**
    * Returns the named relation, or undefined if it does not exist. Throws `CatalogMiss` if the answer is not cached.
    */
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined;

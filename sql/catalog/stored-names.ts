@@ -55,6 +55,7 @@ export function withoutTemporary(today: CatalogNames): CatalogNames {
       ? today.permanentRelation(name)
       : today.relation(schema, name);
   return {
+    stored: 'definition',
     relation,
     relationInString: today.permanentRelation && relation,
     type(schema, name) {
@@ -78,6 +79,7 @@ export function withoutTemporary(today: CatalogNames): CatalogNames {
  * created.
  */
 export class StoredNames implements CatalogNames {
+  readonly stored = 'definition';
   readonly #now: CatalogNames;
   readonly #uses: readonly ViewUse[];
 

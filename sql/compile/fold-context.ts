@@ -12,6 +12,7 @@ export function noSession(): never {
 
 export const FOLD_CONTEXT: EvalContext = {
   ...DEFAULT_FORMAT,
+  databaseFormat: DEFAULT_FORMAT,
   // Expressions that read the clock are never folded. These fields are read only to validate literals like 'now', and
   // that result is discarded.
   transactionMicros: 0n,

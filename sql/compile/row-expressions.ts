@@ -52,10 +52,14 @@ function noQuery(): never {
   throw notSupported('queries are not supported in this expression');
 }
 
-/** SQL text. That of a new definition comes with the date order in which its session writes dates. */
-export type SqlSource =
-  | string
-  | { readonly text: string; readonly dateOrder: FormatContext['dateOrder'] };
+/** The text of a new definition, with the date order in which its session writes dates. */
+interface NewSql {
+  readonly text: string;
+  readonly dateOrder: FormatContext['dateOrder'];
+}
+
+/** SQL text. A check or default that is bound in order to run is marked as stored (stored-literals.ts). */
+export type SqlSource = string | NewSql | { readonly text: string; readonly isStored: true };
 
 /**
  * Returns a bind context without catalog access. It rejects relations, and its only user-defined types and functions
@@ -77,14 +81,21 @@ export function contextOf(
     collation: SYSTEM_ONLY,
     defaultCollation,
   };
-  if (typeof source === 'string') return contextIn(source, catalog, undefined, parameterTypes);
-  const { text, dateOrder } = source;
-  return contextIn(text, catalog, undefined, parameterTypes, foldContextWith(dateOrder));
+  if (typeof source === 'string' || 'dateOrder' in source)
+    return contextIn(source, catalog, undefined, parameterTypes);
+  return contextIn(
+    source.text,
+    { ...catalog, stored: 'check or default' },
+    undefined,
+    parameterTypes,
+  );
 }
 
 const foldContexts = new Map<unknown, typeof FOLD_CONTEXT>();
 
-function foldContextWith(dateOrder: (typeof FOLD_CONTEXT)['dateOrder']): typeof FOLD_CONTEXT {
+export function foldContextWith(
+  dateOrder: (typeof FOLD_CONTEXT)['dateOrder'],
+): typeof FOLD_CONTEXT {
   return foldContexts.getOrInsertComputed(
     dateOrder,
     () =>
@@ -95,14 +106,14 @@ function foldContextWith(dateOrder: (typeof FOLD_CONTEXT)['dateOrder']): typeof 
 }
 
 export function contextIn(
-  text: string,
+  source: string | NewSql,
   catalog: CatalogNames,
   notes?: QueryNotes,
   parameterTypes: readonly SqlType[] = [],
-  evalContext = FOLD_CONTEXT,
+  evalContext = typeof source === 'string' ? FOLD_CONTEXT : foldContextWith(source.dateOrder),
 ): BindContext {
   return new BindContext({
-    text,
+    text: typeof source === 'string' ? source : source.text,
     catalog,
     parameters: new ParameterTypes(parameterTypes),
     bindQuery,
@@ -189,7 +200,7 @@ export function bindOverRow(
 export function bindDomainCondition(
   base: SqlType,
   expr: Expr,
-  text: string,
+  text: SqlSource,
   types: readonly Embedded[] = [],
   collation?: Collation,
 ): { readonly ctx: BindContext; readonly scalar: Scalar; readonly value: number } {
@@ -209,7 +220,14 @@ export function domainBinder(
 }
 
 export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types, collation }) => {
-  const { scalar, value } = bindDomainCondition(base, parseExpression(sql), sql, types, collation);
+  const source = { text: sql, isStored: true } as const;
+  const { scalar, value } = bindDomainCondition(
+    base,
+    parseExpression(sql),
+    source,
+    types,
+    collation,
+  );
   const compiled = compileIn(scalar, [value]);
   return {
     isImmutable: isImmutable(scalar),

@@ -53,7 +53,12 @@ export function checkOf(table: TableDescriptor, check: CheckDescriptor): TableCh
   if (byName === undefined) compiled.set(table, (byName = new Map<string, TableCheck>()));
   let known = byName.get(name);
   if (known === undefined) {
-    const bound = bindRow(table, parseExpression(sql), sql, 'check constraints');
+    const bound = bindRow(
+      table,
+      parseExpression(sql),
+      { text: sql, isStored: true },
+      'check constraints',
+    );
     const { scalar } = bound;
     const needsSession =
       mayWait(scalar) || looksUpObjectNames(scalar) || someScalar(scalar, isSettingChange);

@@ -8,7 +8,7 @@
  */
 import type { Span } from '../../base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
-import type { ReadContext } from '../types/format-context.ts';
+import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './system/socket-address.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
@@ -149,6 +149,8 @@ interface TransactionContext {
   triggerDepth(): number;
   /** Returns undefined unless an event trigger is running. */
   ddlEvent(): DdlEventData | undefined;
+  /** The database's default settings, which neither the session nor its role can override. */
+  readonly databaseFormat: FormatContext;
   /** For WHERE CURRENT OF: returns the primary key values of the table row on which the cursor is positioned. */
   currentRow(cursor: string, table: NamedTable): readonly Datum[];
   readonly ctids: CtidHooks;

@@ -9,7 +9,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { parseSearchPath } from '../parser/names/search-path.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { withNamesInTxn } from '../ddl/names/names-in-txn.ts';
-import { resolveDefault, resolveStandardBody } from '../objects/routine/create-routine.ts';
+import { resolveStandardBody } from '../objects/routine/create-routine.ts';
 import { SchemaEditor } from '../ddl/schema-editor.ts';
 
 /** A text that no longer binds stays as it is, and reports its error when the routine is called. */
@@ -23,7 +23,10 @@ export function* resolveStoredNames(asked: SchemaEditor, routine: RoutineDescrip
   const searchPath = pathOfRoutines(parseSearchPath(routine.standardPath ?? '', owner)).filter(
     (schema) => privileges.canUse(schema),
   );
-  const editor = new SchemaEditor({ ...asked.asSuperuser().ports, searchPath });
+  const { ports } = asked.asSuperuser();
+  // The session that happens to run the migration must not decide what the literals mean.
+  const expressions = ports.expressions.keepingLiterals();
+  const editor = new SchemaEditor({ ...ports, searchPath, expressions });
   const parameters: RoutineParameter[] = [];
   for (const each of routine.parameters)
     parameters.push((lacksUses(each) && (yield* unlessInvalid(withUses(editor, each)))) || each);
@@ -44,10 +47,10 @@ function lacksUses({ defaultSql, defaultUses }: RoutineParameter): boolean {
 
 function withUses(editor: SchemaEditor, parameter: RoutineParameter): Steps<RoutineParameter> {
   const expr = parseExpression(must(parameter.defaultSql));
-  return withNamesInTxn(editor, (names) => ({
-    ...parameter,
-    ...resolveDefault(names, expr, parameter.type),
-  }));
+  return withNamesInTxn(editor, (names) => {
+    const { sql, uses } = editor.ports.expressions.parameterDefault(expr, parameter.type, names);
+    return { ...parameter, defaultSql: sql, defaultUses: uses };
+  });
 }
 
 function* unlessInvalid<T>(binding: Steps<T>): Steps<T | undefined> {

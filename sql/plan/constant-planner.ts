@@ -16,7 +16,7 @@ import {
 import type { BindContext } from '../binder/bind-context.ts';
 import { bindTarget } from '../binder/queries/from.ts';
 import { bindTime } from '../binder/queries/as-of.ts';
-import { RELATIVE_TIME, coerceToColumn, tryCoerce } from '../binder/expressions/coerce.ts';
+import { coerceToColumn, tryCoerce } from '../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { bindTopQuery } from '../binder/queries/query.ts';
 import { QueryNotes } from '../binder/queries/query-notes.ts';
@@ -26,10 +26,11 @@ import type {
   ColumnDescriptor,
   IndexColumn,
   IndexExpression,
+  PolicyCondition,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
 import type { SchemaExpressions, ValueUse } from './schema-expressions.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SqlError, datatypeMismatch, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Predicate } from '../compile/row-env.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
@@ -44,7 +45,7 @@ import {
   contextIn,
   contextOf,
 } from '../compile/row-expressions.ts';
-import type { BoundOverRow } from '../compile/row-expressions.ts';
+import type { BoundOverRow, SqlSource } from '../compile/row-expressions.ts';
 import { frameOf, NO_ROW } from '../compile/frame.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import { hasQuery, plainCall } from '../parser/ast/nodes.ts';
@@ -63,16 +64,25 @@ import { withTypeSchemas, withUserCalls } from '../binder/type-schemas.ts';
 import { mapChildren, withTypeRenamed } from './renamed-types.ts';
 import { isSimpleBuiltIn, typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { mapEmbedded, migrateValue } from '../types/user-types.ts';
-import { typesAfter } from './domain-expressions.ts';
+import { domainCheckSql, typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 import { requireRunnableWithoutSession } from './stored-rules.ts';
-import { withBuiltInOids, withFixedLiterals, withoutLiteralCasts } from './fixed-literals.ts';
+import {
+  storedForm,
+  withBuiltInOids,
+  withFixedLiterals,
+  withoutLiteralCasts,
+} from './fixed-literals.ts';
 import { resolveBody } from './standard-body.ts';
 import { storedRowFilter } from './publication-filter.ts';
 import type { Collation } from '../types/text/collation.ts';
 import { columnType } from '../binder/expressions/collations.ts';
 import { threshold } from '../../base/thresholds.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import { isAnyType, isPolymorphic } from '../catalog/routines/routines.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { RELATIVE_TIME } from '../binder/expressions/stored-literals.ts';
 
 interface BoundExpression {
   readonly ctx: BindContext;
@@ -83,7 +93,7 @@ interface BoundExpression {
 export class ConstantPlanner {
   readonly #defaults = new Map<string, Computed>();
 
-  constant(expr: Expr, type: SqlType, text: string): Computed {
+  constant(expr: Expr, type: SqlType, text: SqlSource): Computed {
     return computedInSession(text, [type], (ctx) => {
       const binder = new ExpressionBinder(ctx, new Scope().in('this expression'));
       return coerceToColumn(ctx, binder.placed(expr), { name: 'value', type });
@@ -115,15 +125,16 @@ export class ConstantPlanner {
   }
 
   columnDefault(sql: string, type: SqlType, named?: readonly Embedded[]): Computed {
+    const source = { text: sql, isStored: true } as const;
     if (hasTypeDefinition(type) || named !== undefined) {
-      return computedInSession(sql, [type, ...(named ?? [])], (ctx) =>
+      return computedInSession(source, [type, ...(named ?? [])], (ctx) =>
         bindDefaultIn(ctx, parseExpression(sql), { name: 'value', type }),
       );
     }
     const key = `${type.oid} ${type.modifier} ${sql}`;
     let known = this.#defaults.get(key);
     if (known === undefined) {
-      known = this.constant(parseExpression(sql), type, sql);
+      known = this.constant(parseExpression(sql), type, source);
       if (this.#defaults.size >= DEFAULTS_MAX.value) this.#defaults.clear();
       this.#defaults.set(key, known);
     }
@@ -150,8 +161,13 @@ export class ConstantPlanner {
     return { holds: (row) => compiled(row, frame) === true, ordinals };
   }
 
-  schemaExpressions(text: string, evalContext: EvalContext): SchemaExpressions {
-    const source = { text, dateOrder: evalContext.dateOrder };
+  schemaExpressions(
+    text: string,
+    evalContext: EvalContext,
+    keepsLiterals = false,
+  ): SchemaExpressions {
+    const writer = keepsLiterals ? undefined : evalContext;
+    const source = { text, dateOrder: (writer ?? FOLD_CONTEXT).dateOrder };
     const bindFixed = (
       given: Expr,
       table: TableDescriptor,
@@ -162,6 +178,16 @@ export class ConstantPlanner {
       if (isImmutable(scalar)) return { ctx, expr: written, scalar };
       const expr = withBuiltInOids(withFixedLiterals(written, ctx, evalContext), ctx, evalContext);
       return { ctx, expr, scalar: bind(expr).scalar };
+    };
+    const storedExpression = (
+      expr: Expr,
+      catalog: CatalogNames,
+      bind: (ctx: BindContext) => unknown,
+    ): PolicyCondition => {
+      const notes = new QueryNotes();
+      const ctx = contextIn(source, catalog, notes);
+      bind(ctx);
+      return { sql: printExpression(storedForm(expr, ctx, writer)), uses: notes.uses() };
     };
     return {
       defaultSql: (expr, column, type, named = [], use = 'DEFAULT expressions') =>
@@ -221,29 +247,28 @@ export class ConstantPlanner {
         const check = checkerOf(type);
         return (value) => check?.run(value, evalContext);
       },
+      keepingLiterals: () => this.schemaExpressions(text, evalContext, true),
       view: (query, catalog) => {
         const notes = new QueryNotes();
-        const { columns } = bindTopQuery(contextIn(text, catalog, notes), query);
-        return { columns, query: notes.qualify(query), uses: notes.uses() };
+        const ctx = contextIn(source, catalog, notes);
+        const { columns } = bindTopQuery(ctx, query);
+        return { columns, query: storedForm(query, ctx, writer), uses: notes.uses() };
       },
       standardBody: (routine, catalog) => {
         try {
-          return resolveBody(routine, catalog);
+          return resolveBody(routine, catalog, writer);
         } catch (error) {
           const isPlaced = error instanceof SqlError && error.position !== undefined;
           throw isPlaced ? error.within(text, text.lastIndexOf(routine.body)) : error;
         }
       },
-      triggerCondition: (expr, table, trigger, catalog) => {
-        const notes = new QueryNotes();
-        bindTriggerCondition(contextIn(text, catalog, notes), table, trigger, expr);
-        return { sql: printExpression(notes.qualify(expr)), uses: notes.uses() };
-      },
-      policyCondition: (expr, table, catalog) => {
-        const notes = new QueryNotes();
-        bindPolicyCondition(contextIn(text, catalog, notes), table, expr);
-        return { sql: printExpression(notes.qualify(expr)), uses: notes.uses() };
-      },
+      triggerCondition: (expr, table, trigger, catalog) =>
+        storedExpression(expr, catalog, (ctx) => bindTriggerCondition(ctx, table, trigger, expr)),
+      policyCondition: (expr, table, catalog) =>
+        storedExpression(expr, catalog, (ctx) => bindPolicyCondition(ctx, table, expr)),
+      parameterDefault: (expr, type, catalog) =>
+        storedExpression(expr, catalog, (ctx) => bindParameterDefault(ctx, expr, type)),
+      domainCheckSql: (expr, base, types = []) => domainCheckSql(expr, base, types, evalContext),
       rowFilter: (expr, table, names) => storedRowFilter(expr, table, { text, names, evalContext }),
       conversion: (table, column, type, using) =>
         conversion(table, { column, type, using }, text, evalContext),
@@ -271,6 +296,13 @@ export function bindPolicyCondition(ctx: BindContext, table: TableDescriptor, ex
     // PostgreSQL reports these errors without a position.
     throw error instanceof SqlError ? error.withoutPosition() : error;
   }
+}
+
+function bindParameterDefault(ctx: BindContext, expr: Expr, type: SqlType): void {
+  const value = new ExpressionBinder(ctx, new Scope().in('DEFAULT expressions')).placed(expr);
+  if (isPolymorphic(type) || isAnyType(type) || tryCoerce(ctx, value, type, 'assignment')) return;
+  const [wanted, given] = [type, value.scalar.type].map(displayName);
+  throw datatypeMismatch(`argument of DEFAULT must be type ${wanted}, not type ${given}`);
 }
 
 const DEFAULTS_MAX = threshold('constant-planner.DEFAULTS_MAX', 1000, 1);
@@ -376,7 +408,7 @@ function toStore(expr: Expr, table: TableDescriptor): Expr {
 
 /** Compiles an expression now, and again if it is evaluated in a database with a locale. */
 function computedInSession(
-  text: string,
+  text: SqlSource,
   types: readonly Embedded[],
   bind: (ctx: BindContext) => Scalar,
 ): Computed {

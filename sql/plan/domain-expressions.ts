@@ -13,18 +13,29 @@ import type { TypeMap } from '../types/user-types.ts';
 import { typeReplacer } from '../types/user-types.ts';
 import { withTypeSchemas, withUserCalls } from '../binder/type-schemas.ts';
 import { withTypeRenamed } from './renamed-types.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import { withFixedLiterals } from './fixed-literals.ts';
+import { RELATIVE_TIME } from '../binder/expressions/stored-literals.ts';
 
 /**
  * Validates a domain's CHECK expression and returns the text to store. `types` are the types that it names. As in
  * PostgreSQL, errors have no position.
  */
-export function domainCheckSql(expr: Expr, base: SqlType, types: readonly Embedded[] = []): string {
+export function domainCheckSql(
+  expr: Expr,
+  base: SqlType,
+  types: readonly Embedded[],
+  evalContext: EvalContext,
+): string {
+  const source = { text: '', dateOrder: evalContext.dateOrder };
+  let fixed: Expr;
   try {
-    bindDomainCondition(base, withUserCalls(expr, types), '', types);
+    const { ctx } = bindDomainCondition(base, withUserCalls(expr, types), source, types);
+    fixed = withFixedLiterals(expr, ctx, evalContext, RELATIVE_TIME);
   } catch (error) {
     throw error instanceof SqlError ? error.withoutPosition() : error;
   }
-  const qualified = withTypeSchemas(expr, [base, ...types]);
+  const qualified = withTypeSchemas(fixed, [base, ...types]);
   return printExpression(withOperatorSchemas(qualified, types, [{ name: 'value', type: base }]));
 }
 

@@ -5,7 +5,8 @@ import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import type { Expr } from '../parser/ast/ast.ts';
+import type { RowStatement } from '../parser/ast/ast-change.ts';
+import type { Expr, Query } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { quoteLiteral } from '../parser/print/print.ts';
 import type { ArrayValue } from '../types/datum.ts';
@@ -18,19 +19,23 @@ import type { Scalar } from '../algebra/scalar.ts';
 import { rewriteScalar } from '../algebra/walk.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { containsObjectNames } from '../types/sql-type.ts';
+import { must } from '../../base/assert.ts';
 
 /**
  * Replaces the literals whose values depend on the session, such as `'today'` or a timestamp without an offset, with
  * text that means the same value everywhere. `ctx` is the context that bound `expr`. Literals that match `kept` remain.
  */
-export function withFixedLiterals(
-  expr: Expr,
+export function withFixedLiterals<T extends Query | RowStatement | Expr>(
+  expr: T,
   ctx: BindContext,
   evalContext: EvalContext,
   kept?: RegExp,
-): Expr {
+): T {
   if (ctx.sessionLiterals === undefined) return expr;
-  const types = new Map(ctx.sessionLiterals.map(({ position, type }) => [position, type]));
+  const types = new Map<number, SqlType>();
+  // BETWEEN and IN may read one literal as several types. The text of a `timestamptz` also serves for the others.
+  for (const { position, type } of ctx.sessionLiterals)
+    if (types.get(position)?.name !== 'timestamptz') types.set(position, type);
   const change = (node: unknown): unknown => {
     if (typeof node !== 'object' || node === null) return node;
     const part = node as Expr;
@@ -40,7 +45,21 @@ export function withFixedLiterals(
       return part;
     return { ...part, value: fixedText(type, part.value, evalContext) };
   };
-  return change(expr) as Expr;
+  return change(expr) as T;
+}
+
+/**
+ * Returns the form in which the catalog stores a definition that `ctx` has bound with notes, such as a view's query.
+ * Its names and its literals then mean the same in every session. `writer` is the session that has written the
+ * literals, if that is known.
+ */
+export function storedForm<T extends Query | RowStatement | Expr>(
+  tree: T,
+  ctx: BindContext,
+  writer: EvalContext | undefined,
+): T {
+  const qualified = must(ctx.notes).qualify(tree);
+  return writer === undefined ? qualified : withFixedLiterals(qualified, ctx, writer);
 }
 
 /** Matches an offset of 16 hours or more, which a session can have but a literal cannot. */

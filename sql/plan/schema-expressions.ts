@@ -61,6 +61,8 @@ export interface SchemaExpressions {
   valueOf(sql: string, type: SqlType, named?: readonly Embedded[]): () => Datum;
   /** Returns a function that throws if a value violates the constraints of a domain within `type`. */
   valueCheck(type: SqlType): (value: Datum) => void;
+  /** Returns a variant for text that an earlier release has stored. It resolves names, but keeps the literals. */
+  keepingLiterals(): SchemaExpressions;
   /** Binds the query of a view. Throws `CatalogMiss` for a name that `names` has not loaded yet. */
   view(query: Query, names: CatalogNames): BoundView;
   /** Resolves the names in a SQL-standard routine body. May throw `CatalogMiss`. */
@@ -74,6 +76,10 @@ export interface SchemaExpressions {
   ): PolicyCondition;
   /** Binds the condition of a row security policy. May throw `CatalogMiss`. */
   policyCondition(expr: Expr, table: TableDescriptor, names: CatalogNames): PolicyCondition;
+  /** Binds the default of a routine's parameter. May throw `CatalogMiss`. */
+  parameterDefault(expr: Expr, type: SqlType, names: CatalogNames): PolicyCondition;
+  /** Validates a domain's CHECK expression, and returns its SQL text. `types` are the types that it names. */
+  domainCheckSql(expr: Expr, base: SqlType, types?: readonly Embedded[]): string;
   /** Binds the WHERE clause of a published table. May throw `CatalogMiss`. */
   rowFilter(expr: Expr, table: TableDescriptor, names: CatalogNames): RowFilter;
   /**

@@ -15,20 +15,26 @@ import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type { ResolvedBody, RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { inputTypes } from '../catalog/routines/routines.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
-import { checkerOf } from '../compile/row-expressions.ts';
+import { checkerOf, foldContextWith } from '../compile/row-expressions.ts';
 import type { RowStatement } from '../parser/ast/ast-change.ts';
 import { printDataStatement } from '../parser/print/print-change.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import { storedForm } from './fixed-literals.ts';
 
 /**
  * Binds the routine's body and returns it with resolved names and its dependencies. Throws `CatalogMiss` for a name
- * that `catalog` has not cached. Error positions are relative to the body.
+ * that `catalog` has not cached. Error positions are relative to the body. See `storedForm` for `writer`.
  */
-export function resolveBody(routine: RoutineDescriptor, catalog: CatalogNames): ResolvedBody {
+export function resolveBody(
+  routine: RoutineDescriptor,
+  catalog: CatalogNames,
+  writer: EvalContext | undefined,
+): ResolvedBody {
   const { body, name } = routine;
   const notes = new QueryNotes(name);
-  bindBody(routine, catalog, notes);
+  const ctx = bindBody(routine, catalog, notes, writer && foldContextWith(writer.dateOrder));
   const texts = dataStatementsOf(routine).map((statement) =>
-    printDataStatement(notes.qualify(statement)),
+    printDataStatement(storedForm(statement, ctx, writer)),
   );
   return { sql: texts.join('; '), uses: notes.uses(), written: body, label: name };
 }
@@ -37,6 +43,7 @@ export function bindBody(
   routine: RoutineDescriptor,
   catalog: CatalogNames,
   notes: QueryNotes,
+  evalContext = FOLD_CONTEXT,
 ): BindContext {
   const types = inputTypes(routine);
   const args = types.map((type, index): Scalar => ({ kind: 'parameter', type, index }));
@@ -48,7 +55,7 @@ export function bindBody(
     catalog,
     parameters: new ParameterTypes(types),
     variables: argumentsOf(routine, args),
-    evalContext: FOLD_CONTEXT,
+    evalContext,
     bindQuery,
     checkerOf,
     notes,

@@ -69,6 +69,11 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       standardBody: ({ body, name }) => ({ sql: body, uses: [], written: body, label: name }),
       triggerCondition: (expr) => ({ sql: printExpression(expr), uses: [] }),
       policyCondition: (expr) => ({ sql: printExpression(expr), uses: [] }),
+      parameterDefault: (expr) => ({ sql: printExpression(expr), uses: [] }),
+      domainCheckSql: (expr) => printExpression(expr),
+      keepingLiterals: () => {
+        throw new Error('migrations are tested with whole sessions');
+      },
       rowFilter: (expr) => ({ sql: printExpression(expr), columns: [] }),
       conversion: () => () => null,
       valueCheck: () => () => undefined,

@@ -40,6 +40,7 @@ export function bindDefault(
       routines: routinesOf(named),
       collation: SYSTEM_ONLY,
       defaultCollation: ctx.defaultCollation,
+      stored: 'check or default',
     },
     evalContext: ctx.evalContext,
     checkerOf: ctx.checkerOf,

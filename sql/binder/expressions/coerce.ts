@@ -42,6 +42,7 @@ import { fitsMixed, isSameShape } from '../../types/records/mixed-records.ts';
 import { asParentRow } from './parent-rows.ts';
 import { isCollatable } from '../../types/text/collation.ts';
 import { type Rebind, isSubstituted, writtenAs } from '../written-forms.ts';
+import { needsDatabaseFormat, storedLiteral } from './stored-literals.ts';
 
 /** A bound expression with its position in the statement text, for error messages. */
 export interface Placed {
@@ -128,10 +129,21 @@ function asNamedRow(
   if (!isWritten || scalar.type.relation !== undefined) return undefined;
   if (to.fields?.length !== scalar.args.length) return undefined;
   const values = to.fields.map(({ type }, i) => {
-    const field = untyped(must(scalar.args[i]));
-    return tryCoerce(ctx, { scalar: field, position }, type, context);
+    const field = must(scalar.args[i]);
+    const placed = { scalar: untyped(field), position: fieldPositions.get(field) ?? position };
+    return tryCoerce(ctx, placed, type, context);
   });
   return values.every((value) => value !== undefined) ? rowOfType(to, values) : undefined;
+}
+
+/** The positions of the literals in rows, which may still get another type. Stored text is rewritten by position. */
+const fieldPositions = new WeakMap<Scalar, number>();
+
+/** Coerces a field of a ROW(...) constructor whose type is not known yet. */
+export function asRowField(ctx: BindContext, field: Placed): Scalar {
+  const value = resolveUnknownAsText(ctx, field);
+  if (value.kind === 'constant' && value.type === TEXT) fieldPositions.set(value, field.position);
+  return value;
 }
 
 function untyped(scalar: Scalar): Scalar {
@@ -202,6 +214,8 @@ function coerceUnknown(
   if (value !== null && (cast.isImmutable || isFixedText(to, value))) {
     return constant(to, parseLiteral(ctx, value, cast, to, position));
   }
+  if (typeof value === 'string' && needsDatabaseFormat(ctx, cast, value))
+    return storedLiteral(cast, value);
   // The value depends on the time or on settings, so the cast runs at execution. Try it now to report invalid input
   // early.
   if (value !== null) ctx.at(position, () => cast.apply(value, ctx.evalContext));
@@ -244,13 +258,10 @@ export function isFixedText(type: SqlType, value: Datum): boolean {
   }
   if (type.name === 'reg') return shippedOid(type.oid, value) !== undefined;
   if (type.name === 'interval')
-    return !/^\s*-/.test(value) || /^-[\d:.]+ ?[a-z]*$| [+-]\d/.test(value);
+    return !/^\W*-/.test(value) || /^-[\d:.]+ ?[a-z]*$|\w [+-]\d/.test(value);
   if (type.name === 'timestamptz') return FIXED_INSTANT.test(value);
   return (type.name === 'date' || type.name === 'timestamp') && FIXED_DATE.test(value);
 }
-
-/** In a default or a check, literals with these words are evaluated by each transaction. */
-export const RELATIVE_TIME = /now|today|tomorrow|yesterday/iu;
 
 const FIXED_DATE = /^(?:\d{4}-\d\d-\d\d|(?:-?infinity|epoch)$)/i;
 const FIXED_INSTANT =

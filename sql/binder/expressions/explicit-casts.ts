@@ -3,7 +3,7 @@
  * written out: `name = 'x'` becomes `name::text = 'x'::text`. BETWEEN, IN and LIKE become operators. The result has the
  * same meaning, so it also serves to compare a definition with one that has passed through a dump.
  */
-import { RELATIVE_TIME } from './coerce.ts';
+import { RELATIVE_TIME } from './stored-literals.ts';
 import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { writtenType } from '../../catalog/types/type-names.ts';

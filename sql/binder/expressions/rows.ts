@@ -17,7 +17,7 @@ import { columnScalar } from '../bind-context.ts';
 import { ROW, callOf, rowOfType } from '../calls/call-of.ts';
 import { columnType } from './collations.ts';
 import type { Placed } from './coerce.ts';
-import { coerceExplicit, resolveUnknownAsText } from './coerce.ts';
+import { coerceExplicit, asRowField } from './coerce.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import type { ScopeTable } from '../scope.ts';
 import { startOf } from '../start-of.ts';
@@ -96,7 +96,7 @@ export function bindRow(binder: ExprBinder, expr: RowConstructor, wanted?: SqlTy
     binder.ctx.labels.push({ position: expr.position, type: wanted });
   const values = rowFields(binder, expr).map((field, i) => {
     const type = isUnknown(field.scalar.type) ? wanted?.fields?.[i]?.type : undefined;
-    if (type === undefined) return resolveUnknownAsText(binder.ctx, field);
+    if (type === undefined) return asRowField(binder.ctx, field);
     return coerceExplicit(binder.ctx, field, type, field.position);
   });
   return rowOf(

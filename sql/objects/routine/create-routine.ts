@@ -7,11 +7,6 @@ import type { Steps } from '../../../base/steps.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import { rowOfOutputs } from '../../binder/calls/routine-choice.ts';
 import { bindDeclaredType } from '../../binder/declared-types.ts';
-import { tryCoerce } from '../../binder/expressions/coerce.ts';
-import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
-import { QueryNotes } from '../../binder/queries/query-notes.ts';
-import { Scope } from '../../binder/scope.ts';
-import type { CatalogNames } from '../../catalog/catalog-names.ts';
 import {
   type ResolvedBody,
   type RoutineDescriptor,
@@ -20,7 +15,6 @@ import {
 } from '../../catalog/routines/routines.ts';
 import {
   ROUTINE_DEFAULTS,
-  isAnyType,
   isInput,
   isOutput,
   isPolymorphic,
@@ -29,11 +23,9 @@ import {
   routineSignature,
 } from '../../catalog/routines/routines.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
-import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CreateRoutine, ParameterDefinition } from '../../parser/ast/ast-routine.ts';
-import type { Expr } from '../../parser/ast/ast.ts';
-import { printExpression } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import {
   RECORD,
@@ -67,7 +59,7 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   const body = bodyOf(editor, statement);
   const signature = yield* withNamesInTxn(editor, (names) => {
     try {
-      return signatureOf(contextIn('', names), statement);
+      return signatureOf(editor, contextIn('', names), statement);
     } catch (error) {
       throw error instanceof SqlError ? error.withoutPosition() : error;
     }
@@ -170,12 +162,12 @@ function bodyOf(
   return { language, body, standardPath: undefined };
 }
 
-function signatureOf(ctx: BindContext, statement: CreateRoutine): Signature {
+function signatureOf(editor: SchemaEditor, ctx: BindContext, statement: CreateRoutine): Signature {
   if (statement.parameters.length > PARAMETERS_MAX) {
     const message = `functions cannot have more than ${PARAMETERS_MAX} arguments`;
     throw new SqlError(SQLSTATE.TOO_MANY_ARGUMENTS, message);
   }
-  const parameters = statement.parameters.map((written) => parameterOf(ctx, written));
+  const parameters = statement.parameters.map((written) => parameterOf(editor, ctx, written));
   checkOrder(parameters, statement.word);
   const outputs = parameters.filter(isOutput);
   const isRow = outputs.length > (statement.word === 'procedure' ? 0 : 1);
@@ -197,7 +189,11 @@ function plainType(ctx: BindContext, written: ParameterDefinition['type']): SqlT
   return type.domain === undefined ? withoutCollation(withModifier(type, -1)) : type;
 }
 
-function parameterOf(ctx: BindContext, written: ParameterDefinition): RoutineParameter {
+function parameterOf(
+  { ports }: SchemaEditor,
+  ctx: BindContext,
+  written: ParameterDefinition,
+): RoutineParameter {
   const { name, mode, default: expr } = written;
   const type = plainType(ctx, written.type);
   const isList =
@@ -206,23 +202,8 @@ function parameterOf(ctx: BindContext, written: ParameterDefinition): RoutinePar
     throw invalidDefinition('VARIADIC parameter must be an array');
   if (expr === undefined) return { name, mode, type };
   if (!isInput(written)) throw invalidDefinition('only input parameters can have default values');
-  return { name, mode, type, ...resolveDefault(ctx.catalog, expr, type) };
-}
-
-export function resolveDefault(
-  names: CatalogNames,
-  expr: Expr,
-  type: SqlType,
-): Pick<RoutineParameter, 'defaultSql' | 'defaultUses'> {
-  const notes = new QueryNotes();
-  const own = contextIn('', names, notes);
-  const value = new ExpressionBinder(own, new Scope().in('DEFAULT expressions')).placed(expr);
-  const isOpen = isPolymorphic(type) || isAnyType(type);
-  if (!isOpen && tryCoerce(own, value, type, 'assignment') === undefined) {
-    const [wanted, given] = [type, value.scalar.type].map(displayName);
-    throw datatypeMismatch(`argument of DEFAULT must be type ${wanted}, not type ${given}`);
-  }
-  return { defaultSql: printExpression(notes.qualify(expr)), defaultUses: notes.uses() };
+  const { sql, uses } = ports.expressions.parameterDefault(expr, type, ctx.catalog);
+  return { name, mode, type, defaultSql: sql, defaultUses: uses };
 }
 
 function checkOrder(parameters: readonly RoutineParameter[], word: CreateRoutine['word']): void {

@@ -10,7 +10,6 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CheckConstraint, ColumnConstraint } from '../../parser/ast/ast-schema.ts';
 import type { DomainChange, WrittenDomain } from '../../parser/ast/ast-types.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
-import { domainCheckSql } from '../../plan/domain-expressions.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { SqlType, DomainCheck, DomainDefinition } from '../../types/sql-type.ts';
 import { categoryOf } from '../../types/type-registry.ts';
@@ -92,7 +91,8 @@ function* withCheck(
   if (given !== undefined && taken.has(given)) throw duplicate(given, `"${domainName}"`);
   const name = given ?? chooseName({ table: domainName, columns: [], label: 'check' }, taken);
   const types = yield* typesNamedIn(editor, expr, [{ name: 'value', type: domain.base }]);
-  const sql = domainCheckSql(yield* withQualifiedStrings(editor, expr), domain.base, types);
+  const qualified = yield* withQualifiedStrings(editor, expr);
+  const sql = editor.ports.expressions.domainCheckSql(qualified, domain.base, types);
   const oid = yield* editor.newObjectId();
   const collation = yield* editor.defaultCollation();
   const check = { oid, name, sql, types, collation, isNotValidated: notValid || undefined };

@@ -86,6 +86,7 @@ import { protectBeforeEffect } from '../conflicts/only-run.ts';
 import { abandonTask } from '../../exec/speculation.ts';
 import { restrictedContext } from '../../programs/no-session.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { databaseFormatOf } from '../settings/database-format.ts';
 
 const COMPUTED_MAX = threshold('session-eval-context.COMPUTED_MAX', 1000, 1);
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -399,6 +400,10 @@ export class SessionEvalContext implements EvalContext {
     }
   }
 
+  get databaseFormat(): FormatContext {
+    return databaseFormatOf(this.#ctx.roles);
+  }
+
   currentRow(cursor: string, table: NamedTable): readonly Datum[] {
     const { portals, block } = this.#ctx;
     return portals.currentRow(cursor, table, (key) => block?.txn.wrote(key) === true);
@@ -495,6 +500,7 @@ export class SessionEvalContext implements EvalContext {
     const arrival = microsOf(this.#statement.ms);
     return restrictedContext({
       ...settings.config.format,
+      databaseFormat: this.databaseFormat,
       transactionMicros: this.#nowMicros ?? arrival,
       statementMicros: arrival,
       defaultCollation: this.defaultCollation,
