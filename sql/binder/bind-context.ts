@@ -48,6 +48,7 @@ import type { Collation } from '../types/text/collation.ts';
 import type { BuiltInObserver } from './built-in-observer.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
 import { threshold } from '../../base/thresholds.ts';
+import type { Datum } from '../types/datum.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {
@@ -159,6 +160,7 @@ const INLINED_RELATIONS_MAX = threshold('bind-context.INLINED_RELATIONS_MAX', 10
 const COLUMN_BYTES = 96;
 
 const NO_NAMES: CatalogNames = {
+  hasNoNames: true,
   relation: () => undefined,
   // Throwing abandons the attempt to inline, because the caller's search path must not resolve the name.
   relationInString(_schema, name) {
@@ -197,7 +199,9 @@ export class BindContext {
    */
   readonly labels: { readonly position: number; readonly type: SqlType }[] = [];
   /** The literals whose values may depend on the time or on the session's settings. */
-  sessionLiterals: { readonly position: number; readonly type: SqlType }[] | undefined;
+  sessionLiterals:
+    | { readonly position: number; readonly type: SqlType; readonly value: Datum }[]
+    | undefined;
   /** The fields of user-defined row types that were read. Stored text depends on them. */
   fields: FieldUse[] | undefined;
   readonly #catalog: CatalogNames;

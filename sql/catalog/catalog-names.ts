@@ -4,9 +4,9 @@
  */
 import type { Collation } from '../types/text/collation.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { Descriptor, RelationDescriptor, ViewUseColumn } from './descriptors.ts';
+import type { Descriptor, RelationDescriptor, ViewUse, ViewUseColumn } from './descriptors.ts';
 import type { RoutineDescriptor } from './routines/routines.ts';
-import type { FindConfiguration } from './types/search-objects.ts';
+import type { DictionaryDescriptor, FindConfiguration } from './types/search-objects.ts';
 
 export interface CatalogNames {
   /**
@@ -36,6 +36,13 @@ export interface CatalogNames {
    * time.
    */
   configuration?: FindConfiguration;
+  /** The next three methods resolve literals (named-objects.ts). If one is absent, that is left to execution. */
+  dictionary?(schema: string | undefined, name: string): DictionaryDescriptor | undefined;
+  /** Returns the use of an index, with its current name. */
+  index?(schema: string | undefined, name: string): ViewUse | undefined;
+  schemaOid?(name: string): number | undefined;
+  /** Set while a function is inlined whose own names are not available. */
+  readonly hasNoNames?: true;
   /**
    * Returns the user-defined routines with this name in search path order, and may throw `CatalogMiss`. If absent,
    * there are none.

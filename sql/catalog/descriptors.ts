@@ -467,6 +467,10 @@ export interface ViewUse {
   readonly columns: readonly ViewUseColumn[];
   /** OID of the relation's primary key constraint, if a GROUP BY relies on it. */
   readonly keyOid?: number | undefined;
+  /** Set if a literal names an index of the relation. `name` is then the name of the index. */
+  readonly indexOid?: number | undefined;
+  /** Set if a literal names `schema` itself. `relationId` is then the schema's OID, and `name` is empty. */
+  readonly isSchema?: true | undefined;
 }
 
 export interface ViewUseColumn {

@@ -7,14 +7,14 @@ import { quoteIdentifier } from '../parser/print/print.ts';
 import { typeOid } from '../types/sql-type.ts';
 import type { CatalogNames, FindCollation, FindType } from './catalog-names.ts';
 import type { Descriptor, RelationDescriptor, ViewUse, ViewUseColumn } from './descriptors.ts';
-import { asRelation, collationOfDescriptor } from './descriptors.ts';
+import { asRelation, collationOfDescriptor, namedIndexes } from './descriptors.ts';
 import { keyName } from './namespaces.ts';
 import { ownerOf, roleWithOid } from './roles/role-privileges.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from './routines/routines.ts';
 import { resolvedBodyOf } from './routines/routines.ts';
 import { currentType, typeOfDescriptor } from './types/row-types.ts';
-import type { FindConfiguration } from './types/search-objects.ts';
+import type { DictionaryDescriptor, FindConfiguration } from './types/search-objects.ts';
 import { asConfiguration } from './types/search-objects.ts';
 import {
   TEMPORARY_SCHEMA,
@@ -102,6 +102,7 @@ export class StoredNames implements CatalogNames {
     const use = this.#uses.find((each) => each.schema === schema && each.name === name);
     const unrecorded = (): RelationDescriptor | undefined =>
       schema === undefined ? this.permanentRelation(name) : undefined;
+    if (use?.indexOid !== undefined) return undefined;
     const found = use === undefined ? unrecorded() : asRelation(this.byId(use.relationId));
     if (found !== undefined) this.dependOn(found);
     return found;
@@ -132,6 +133,25 @@ export class StoredNames implements CatalogNames {
     if (found !== undefined) this.dependOn(found);
     return found;
   };
+
+  dictionary(schema: string | undefined, name: string): DictionaryDescriptor | undefined {
+    const key = keyName('text search dictionary', name);
+    const use = this.#uses.find((each) => each.schema === schema && each.name === key);
+    const found = use && this.byId(use.relationId);
+    return found?.kind === 'text search dictionary' ? found : undefined;
+  }
+
+  index(schema: string | undefined, name: string): ViewUse | undefined {
+    const use = this.#uses.find((each) => each.schema === schema && each.name === name);
+    const table = use && this.byId(use.relationId);
+    if (use === undefined || table?.kind !== 'table') return undefined;
+    const index = namedIndexes(table).find(({ oid }) => oid === use.indexOid);
+    return index && { ...use, schema: table.schema, name: index.name };
+  }
+
+  schemaOid(name: string): number | undefined {
+    return this.#uses.find(({ isSchema, schema }) => isSchema && schema === name)?.relationId;
+  }
 
   readonly collation: FindCollation = (schema, name) => {
     const key = keyName('collation', name);

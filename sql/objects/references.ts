@@ -102,7 +102,9 @@ export function onDeclaredType(from: Address, type: SqlType): Dependency[] {
 
 /** Returns the edges of SQL whose names were resolved when it was stored. Needed columns stand for their relation. */
 export function onUses(from: Address, uses: readonly ViewUse[] = []): Dependency[] {
-  return uses.flatMap(({ relationId, name, columns, keyOid }) => {
+  return uses.flatMap(({ relationId, name, columns, keyOid, indexOid, isSchema }) => {
+    if (isSchema) return dependency(from, addressAt('schema', relationId));
+    if (indexOid !== undefined) return dependency(from, addressAt('index', relationId, indexOid));
     const needed = columns
       .filter(({ isNeeded }) => isNeeded)
       .map(({ id }) => addressAt('column', relationId, id));

@@ -82,12 +82,17 @@ export function remapDomain<T extends DomainDefinition & { readonly oid?: number
 }
 
 export function remapUses<
-  T extends { readonly relationId: number; readonly keyOid?: number | undefined },
+  T extends {
+    readonly relationId: number;
+    readonly keyOid?: number | undefined;
+    readonly indexOid?: number | undefined;
+  },
 >(uses: readonly T[], ids: IdMap): T[] {
   return uses.map((use) => ({
     ...use,
     relationId: ids(use.relationId),
     ...(use.keyOid && { keyOid: ids(use.keyOid) }),
+    ...(use.indexOid && { indexOid: ids(use.indexOid) }),
   }));
 }
 

@@ -2,7 +2,7 @@
 import type { BindContext } from '../binder/bind-context.ts';
 import { isFixedText } from '../binder/expressions/coerce.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { RowStatement } from '../parser/ast/ast-change.ts';
@@ -18,8 +18,9 @@ import { mapChildren } from './renamed-types.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { rewriteScalar } from '../algebra/walk.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
-import { containsObjectNames } from '../types/sql-type.ts';
+import { REGROLE, containsObjectNames } from '../types/sql-type.ts';
 import { must } from '../../base/assert.ts';
+import { pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
 
 /**
  * Replaces the literals whose values depend on the session, such as `'today'` or a timestamp without an offset, with
@@ -59,7 +60,20 @@ export function storedForm<T extends Query | RowStatement | Expr>(
   writer: EvalContext | undefined,
 ): T {
   const qualified = must(ctx.notes).qualify(tree);
-  return writer === undefined ? qualified : withFixedLiterals(qualified, ctx, writer);
+  if (writer === undefined) return qualified;
+  // A dump is loaded with an empty search path. That of an earlier release may name an object before it creates it.
+  if (pathOfRoutines(ctx.catalog.searchPath ?? []).length > 0) checkObjectNames(ctx, writer);
+  return withFixedLiterals(qualified, ctx, writer);
+}
+
+/** Reports why the binder could not resolve a literal such as `'mood'::regtype`. May throw `EvaluationWait`. */
+function checkObjectNames(ctx: BindContext, writer: EvalContext): void {
+  for (const { position, type, value } of ctx.sessionLiterals ?? []) {
+    if (typeof value !== 'string' || !containsObjectNames(type)) continue;
+    ctx.at(position, () => decodeText(type, value, writer));
+    if (type.oid === REGROLE.oid)
+      throw notSupported('constant of the type regrole cannot be used here');
+  }
 }
 
 /** Matches an offset of 16 hours or more, which a session can have but a literal cannot. */

@@ -87,6 +87,10 @@ export class LiveObjects {
       return yield* this.#isSameType(before, now);
     if (to.kind === 'constraint' && from.id !== to.id)
       return live.kind === 'table' && live.hasPrimaryKey;
+    if (to.kind === 'index' && stored.kind === 'table' && live.kind === 'table') {
+      const index = namedIndexes(stored).find(({ oid }) => oid === to.part);
+      return namedIndexes(live).some(({ name }) => name === index?.name);
+    }
     const column = columnsByName(relation).find(({ id }) => id === to.part);
     if (to.kind !== 'column' || column === undefined) return true;
     const liveColumn = columnsByName(liveRelation).find(({ name }) => name === column.name);

@@ -9,6 +9,7 @@ import type {
   TableDescriptor,
   ViewUse,
 } from '../catalog/descriptors.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
 import { mayNameRelations, withRelationRenamed } from '../catalog/named-relations.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
@@ -88,9 +89,11 @@ export function* planTables(
   const sequences = yield* reusedSequences(editor, source, needed, live);
   const named = [...(yield* withNewNames(editor, selected, needed.created)).values()];
   const extensions = yield* missingExtensions(editor, source, named);
+  const inLiterals = yield* schemasInLiterals(editor, source, named);
   const schemas = yield* missingSchemas(editor, { restore, source, roles }, [
     ...named,
     ...extensions,
+    ...inLiterals.map(({ name }) => ({ schema: name })),
   ]);
   if ([...selected.tables.values()].some(storesOids)) yield* live.noteNamesakes(ids);
 
@@ -98,6 +101,12 @@ export function* planTables(
   const stored = named.filter(({ id }) => !isFixedOid(id)).map((each) => roles.descriptor(each));
   const others = schemas.map(({ entry }) => entry.oid);
   const reused = liveIdsOf(source, needed);
+  const liveSchemas =
+    inLiterals.length === 0 ? [] : withBuiltInSchemas(yield* editor.catalog.entries.schemas());
+  for (const { name, oid } of inLiterals) {
+    const found = liveSchemas.find((each) => each.name === name);
+    if (found !== undefined) reused.set(oid, found.oid);
+  }
   const renumbering = { database: editor.catalog.database, others, reused };
   const renumbered = (yield* ids.renumber(editor, stored, renumbering)) as Ownable[];
   const objects: Objects = new Map(renumbered.map((each) => [each.id, each]));
@@ -144,7 +153,7 @@ function* writeSchema(
   yield* editor.writeRoles(withObject(yield* editor.rolesInTxn(), owned));
 }
 
-/** Maps the ids of the reused objects to their live ids. Stored SQL may also refer to a table's primary key. */
+/** Maps the ids of the reused objects to their live ids. Stored SQL may also refer to a table's key and indexes. */
 function liveIdsOf(source: BackupDatabase, { reused }: Needed): Map<number, number> {
   const ids = new Map<number, number>();
   for (const [id, live] of reused) {
@@ -153,6 +162,10 @@ function liveIdsOf(source: BackupDatabase, { reused }: Needed): Map<number, numb
     if (stored?.kind !== 'table' || live.kind !== 'table') continue;
     const [had, has] = [stored.primary.constraintOid, live.primary.constraintOid];
     if (had !== undefined && has !== undefined) ids.set(had, has);
+    for (const { name, oid } of namedIndexes(stored)) {
+      const liveOid = namedIndexes(live).find((index) => index.name === name)?.oid;
+      if (oid !== undefined && liveOid !== undefined) ids.set(oid, liveOid);
+    }
   }
   return ids;
 }
@@ -241,6 +254,21 @@ function* missingExtensions(
     for (const [, name = ''] of text.matchAll(/\b(\w+)\(/g)) used.add(extensionOfFunction(name));
   }
   return missing.filter(({ name }) => used.has(name));
+}
+
+/** Returns the schemas of the backup that the objects name in `regnamespace` literals. */
+function* schemasInLiterals(
+  { ports }: SchemaEditor,
+  source: BackupDatabase,
+  objects: readonly Ownable[],
+): Steps<SchemaEntry[]> {
+  const used = new Set<number>();
+  for (const object of objects) {
+    yield* ports.yieldIfDue();
+    for (const { to } of referencesOf(ports.kinds, object))
+      if (to.kind === 'schema') used.add(to.id);
+  }
+  return source.schemas.filter(({ oid }) => used.has(oid));
 }
 
 function* missingSchemas(

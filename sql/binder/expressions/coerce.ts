@@ -43,6 +43,7 @@ import { asParentRow } from './parent-rows.ts';
 import { isCollatable } from '../../types/text/collation.ts';
 import { type Rebind, isSubstituted, writtenAs } from '../written-forms.ts';
 import { needsDatabaseFormat, storedLiteral } from './stored-literals.ts';
+import { objectsOfLiteral } from './object-literals.ts';
 
 /** A bound expression with its position in the statement text, for error messages. */
 export interface Placed {
@@ -207,6 +208,11 @@ function coerceUnknown(
     const relation = relationOfLiteral(ctx, value, position);
     if (relation !== undefined) return constant(to, relation.id);
   }
+  const named =
+    typeof value === 'string' && (to.element ?? to).name === 'reg' && !isFixedText(to, value)
+      ? objectsOfLiteral(ctx, cast, value, position)
+      : undefined;
+  if (named !== undefined) return named;
   if (hasTypeDefinition(to)) {
     ctx.labels.push({ position, type: to });
     ctx.notes?.type(undefined, to);
@@ -219,7 +225,7 @@ function coerceUnknown(
   // The value depends on the time or on settings, so the cast runs at execution. Try it now to report invalid input
   // early.
   if (value !== null) ctx.at(position, () => cast.apply(value, ctx.evalContext));
-  (ctx.sessionLiterals ??= []).push({ position, type: to });
+  (ctx.sessionLiterals ??= []).push({ position, type: to, value });
   return { kind: 'cast', type: to, operand: scalar, cast };
 }
 

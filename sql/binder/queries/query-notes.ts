@@ -11,6 +11,7 @@ import type { RelationDescriptor, ViewUse } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import type {
+  Cast,
   ColumnRef,
   DerivedTable,
   Expr,
@@ -27,7 +28,7 @@ import type {
 import type { RowStatement } from '../../parser/ast/ast-change.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { quoteLiteral } from '../../parser/print/print.ts';
-import { fullName, regclassLiteral } from '../../parser/names/relation-names.ts';
+import { fullName } from '../../parser/names/relation-names.ts';
 import type { Collation } from '../../types/text/collation.ts';
 import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import type { UserTypeName, SqlType } from '../../types/sql-type.ts';
@@ -36,6 +37,8 @@ import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { ConfigurationDescriptor } from '../../catalog/types/search-objects.ts';
 import type { Scope, ScopeColumn } from '../scope.ts';
 import { keyName } from '../../catalog/namespaces.ts';
+import { REGCLASS } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
 
 /** A field of a user-defined row type that an expression reads. */
 export interface FieldUse {
@@ -74,8 +77,11 @@ export class QueryNotes {
   readonly #called = new Map<object, RoutineDescriptor>();
   readonly #operators = new Map<number, RoutineDescriptor>();
   readonly #collations = new Map<number, Collation>();
-  /** The relations that string literals name, by the literal's position in the text. */
-  readonly #literals = new Map<number, RelationDescriptor>();
+  /** The literals that name objects, by their positions in the text. `text` has the qualified names. */
+  readonly #literals = new Map<
+    number,
+    { readonly type: SqlType; readonly text: string; readonly uses: readonly ViewUse[] }
+  >();
   /** For each syntax tree node, the properties to replace in the stored form. */
   readonly #changes = new Map<unknown, object>();
   readonly #calls = new Map<unknown, FunctionCall>();
@@ -119,7 +125,14 @@ export class QueryNotes {
   /** Records that the string literal at `position` names a relation. */
   literal(position: number, relation: RelationDescriptor): void {
     // pg_catalog is searched first in stored text, whatever the search path is.
-    if (relation.schema !== 'pg_catalog') this.#literals.set(position, relation);
+    const { id: relationId, schema, name } = relation;
+    const uses = isSystemRelation(relation) ? [] : [{ relationId, schema, name, columns: [] }];
+    if (schema !== 'pg_catalog') this.objects(position, REGCLASS, fullName(relation), uses);
+  }
+
+  /** Records that the literal of `type` at `position` names objects, and is to be stored as `text`. */
+  objects(position: number, type: SqlType, text: string, uses: readonly ViewUse[]): void {
+    this.#literals.set(position, { type, text, uses });
   }
 
   /**
@@ -288,11 +301,6 @@ export class QueryNotes {
         }),
       });
     }
-    for (const relation of this.#literals.values()) {
-      const { id, schema, name } = relation;
-      if (isSystemRelation(relation) || uses.has(id)) continue;
-      uses.set(id, { relationId: id, schema, name, columns: [] });
-    }
     // A relation may be both read and used as a row type. Types come last, so that a search by id finds the relation's
     // entry.
     const types = [...this.#types].map(([relationId, { schema, name }]): ViewUse => {
@@ -308,11 +316,26 @@ export class QueryNotes {
         columns,
       });
     }
-    return [...uses.values(), ...types, ...fields.values()];
+    const all = [...uses.values(), ...types];
+    for (const use of this.#literals.values().flatMap((literal) => literal.uses)) {
+      const isKnown = all.some(
+        (each) => each.relationId === use.relationId && each.name === use.name,
+      );
+      if (!isKnown) all.push(use);
+    }
+    return [...all, ...fields.values()];
   }
 
-  #namedBy(expr: Expr): RelationDescriptor | undefined {
-    return expr.kind === 'string' ? this.#literals.get(expr.position) : undefined;
+  /** Returns the stored form of a literal that names objects. It has a cast, which the written literal may lack. */
+  #qualifiedLiteral(expr: Expr): Expr | undefined {
+    const literal = expr.kind === 'cast' ? expr.operand : expr;
+    const named = literal.kind === 'string' ? this.#literals.get(literal.position) : undefined;
+    if (named === undefined) return undefined;
+    const stored = parseExpression(
+      `${quoteLiteral(named.text)}::${displayName(named.type)}`,
+    ) as Cast;
+    // The written cast may be to a domain.
+    return expr.kind !== 'cast' || expr.type.name === stored.type.name ? stored : undefined;
   }
 
   #rewritten(node: unknown): unknown {
@@ -324,15 +347,18 @@ export class QueryNotes {
     if (typeof node !== 'object' || node === null) return node;
     const call = this.#calls.get(node);
     if (call !== undefined) return this.#rewritten(call);
-    const named = this.#namedBy(regclassLiteral(node) ?? (node as Expr));
-    if (named !== undefined) return parseExpression(`${quoteLiteral(fullName(named))}::regclass`);
+    const literal = this.#qualifiedLiteral(node as Expr);
+    if (literal !== undefined) return literal;
     const entries = Object.entries(node).map(([key, value]) => [key, this.#rewritten(value)]);
     const operator = this.operatorOf(node);
     if (operator !== undefined) entries.push(['schema', operator.schema]);
     const item = node as SelectItem;
-    // The `::regclass` cast that is added to the literal would change the output column's name, so set an explicit
-    // alias.
-    if (item.kind === 'select expr' && this.#namedBy(item.expr) !== undefined) {
+    // The cast that is added to the literal would change the output column's name, so set an explicit alias.
+    if (
+      item.kind === 'select expr' &&
+      item.expr.kind === 'string' &&
+      this.#literals.has(item.expr.position)
+    ) {
       entries.push(['alias', item.alias ?? '?column?']);
     }
     return { ...Object.fromEntries(entries), ...this.#changes.get(node) } as unknown;

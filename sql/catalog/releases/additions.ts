@@ -32,7 +32,19 @@ interface Release {
 export type Registry = keyof Release;
 
 /** What each release above `OLDEST_PEER_VERSION` has added, by its version. */
-const RELEASES: ReadonlyMap<number, Release> = new Map([[9, {}]]);
+const RELEASES: ReadonlyMap<number, Release> = new Map([
+  [
+    9,
+    {
+      field: {
+        'uses.indexOid': 'a literal that names an index',
+        'uses.isSchema': 'a literal that names a schema',
+        'defaultUses.indexOid': 'a literal that names an index',
+        'defaultUses.isSchema': 'a literal that names a schema',
+      },
+    },
+  ],
+]);
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {

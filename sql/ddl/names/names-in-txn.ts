@@ -5,21 +5,25 @@
 import type { Steps } from '../../../base/steps.ts';
 import type { CatalogNames, FindCollation, FindType } from '../../catalog/catalog-names.ts';
 import { CatalogMiss } from '../../catalog/catalog-names.ts';
-import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts';
-import { asRelation, collationOfDescriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, RelationDescriptor, ViewUse } from '../../catalog/descriptors.ts';
+import { asRelation, collationOfDescriptor, namedIndexes } from '../../catalog/descriptors.ts';
 import { keyName, parseKeyName } from '../../catalog/namespaces.ts';
 import { databaseNamed } from '../../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { VERSION_SETTING, serverVersionOf } from '../../catalog/system/server-version.ts';
 import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
-import type { FindConfiguration } from '../../catalog/types/search-objects.ts';
+import type {
+  DictionaryDescriptor,
+  FindConfiguration,
+} from '../../catalog/types/search-objects.ts';
 import { asConfiguration } from '../../catalog/types/search-objects.ts';
 import {
   systemRelationAfterPath,
   systemRelationInPath,
 } from '../../catalog/system/system-table.ts';
-import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
+import type { ExtensionEntry, SchemaEntry } from '../../catalog/store/catalog-entries.ts';
+import { withBuiltInSchemas } from '../../catalog/store/catalog-entries.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { requireTypeUsage } from './type-usage.ts';
 import { routinesNamed } from './overloads.ts';
@@ -29,6 +33,8 @@ import { wait } from '../../../base/steps.ts';
 import { assert } from '../../../base/assert.ts';
 import type { Collation } from '../../types/text/collation.ts';
 import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
+import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 
 /**
  * Runs `bind` with names resolved in the transaction, and checks USAGE on the types that it names. `replace` transforms
@@ -57,8 +63,15 @@ export function* bindInTxn<T>(
   const bound = yield* retryBinding(
     () => wait(bind(names)),
     (miss) => names.lookUp(miss, replace),
+    resolveWait,
   );
   return { bound, types: names.types };
+}
+
+/** The check of a literal that names an object may have to wait for the catalog. */
+function resolveWait(error: unknown): Steps<void> {
+  if (error instanceof EvaluationWait) return error.resolve(undefined);
+  throw error;
 }
 
 class NamesInTxn implements CatalogNames {
@@ -67,7 +80,9 @@ class NamesInTxn implements CatalogNames {
   readonly #editor: SchemaEditor;
   readonly #found = new Map<string, Descriptor | undefined>();
   readonly #routines = new Map<string, readonly RoutineDescriptor[]>();
+  readonly #indexes = new Map<string, ViewUse>();
   readonly #roles: RolesDescriptor;
+  #schemas: readonly SchemaEntry[] | undefined;
   #extensions: readonly ExtensionEntry[] | undefined;
 
   constructor(editor: SchemaEditor, roles: RolesDescriptor) {
@@ -126,6 +141,27 @@ class NamesInTxn implements CatalogNames {
     return asConfiguration(this.#named(schema, keyName('text search configuration', name)));
   };
 
+  dictionary(schema: string | undefined, name: string): DictionaryDescriptor | undefined {
+    const found = this.#named(schema, keyName('text search dictionary', name));
+    return found?.kind === 'text search dictionary' ? found : undefined;
+  }
+
+  index(schema: string | undefined, name: string): ViewUse | undefined {
+    if (!this.#mayStoreNewUses || this.#named(schema, name) !== undefined) return undefined;
+    return this.#indexes.get(`${schema ?? ''}\0${name}`);
+  }
+
+  schemaOid(name: string): number | undefined {
+    if (!this.#mayStoreNewUses) return undefined;
+    if (this.#schemas === undefined) throw new CatalogMiss({ kind: 'schema', schema: name });
+    return this.#schemas.find((each) => each.name === name)?.oid;
+  }
+
+  /** Release 8 would take the use of an index or a schema for that of a relation. */
+  get #mayStoreNewUses(): boolean {
+    return this.#editor.ports.clusterVersion() >= SAFE_DEFAULTS_VERSION;
+  }
+
   readonly collation: FindCollation = (schema, name) => {
     const found = this.#named(schema, keyName('collation', name));
     return found?.kind === 'collation' ? collationOfDescriptor(found) : undefined;
@@ -153,7 +189,11 @@ class NamesInTxn implements CatalogNames {
       this.#found.set(String(entry.id), found && replace ? replace(found) : found);
       return;
     }
-    assert(entry.kind === 'named', 'DDL knows the roles and asks for no schema');
+    if (entry.kind === 'schema') {
+      this.#schemas = withBuiltInSchemas(yield* this.#editor.ports.catalog.entries.schemas());
+      return;
+    }
+    assert(entry.kind === 'named', 'DDL knows the roles');
     const { schema } = entry;
     const { namespace, name } = parseKeyName(entry.name);
     const editor = this.#editor;
@@ -163,6 +203,11 @@ class NamesInTxn implements CatalogNames {
     } else if (namespace === 'relation') {
       const found = yield* editor.find({ catalog: undefined, schema, name, position: 0 });
       this.#found.set(key, found?.kind === 'index' ? undefined : found?.descriptor);
+      if (found?.kind === 'index' && found.descriptor.kind === 'table') {
+        const { id: relationId, schema: home } = found.descriptor;
+        const indexOid = namedIndexes(found.descriptor).find((each) => each.name === name)?.oid;
+        this.#indexes.set(key, { relationId, schema: home, name, columns: [], indexOid });
+      }
     } else this.#found.set(key, yield* editor.findIn(namespace, { schema, name }));
   }
 }

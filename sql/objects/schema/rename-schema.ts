@@ -9,11 +9,21 @@ import { checkSchemaChange } from '../extension/members.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { setExtensionSchema } from '../extension/alter-extension.ts';
-import { objectsIn } from './kind.ts';
+import { objectsIn, schemaAddress } from './kind.ts';
 import type { RenameSchema } from '../../parser/ast/ast-schema.ts';
 import { withSchemaName } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { renamePublishedSchema } from '../publication/publications.ts';
+import type { Address } from '../../catalog/dependencies.ts';
+import type { ViewUse } from '../../catalog/descriptors.ts';
+import { mapNamedObjects } from '../../catalog/named-objects.ts';
+import { descriptorsReferring } from '../../ddl/dependency-graph.ts';
+import { splitNames } from '../../parser/names/name-lists.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
+import { mapChildren } from '../../plan/renamed-types.ts';
+import { mapStoredSql } from '../../plan/stored-texts.ts';
+import { REGNAMESPACE } from '../../types/sql-type.ts';
+import { replaceStoredSql } from '../stored-sql.ts';
 
 /** Checks a new schema name. Throws 42P06 if it is taken, and 42939 if it has the reserved prefix `pg_`. */
 export function* requireFreeSchemaName(editor: SchemaEditor, name: string): Steps<void> {
@@ -43,6 +53,7 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
   yield* catalog.entries.writeSchema({ name: to, oid, comment: before?.comment });
   yield* editor.editRoles((roles) => withSchemaName(roles, name, to));
   yield* renamePublishedSchema(editor, name, { name: to, schemaOid: oid });
+  yield* renameInLiterals(editor, yield* schemaAddress(editor, name), name, { to, oid });
   // The schema may contain objects that other roles own.
   const mover = editor.asSuperuser();
   // Read each object again just before moving it, because an earlier move may have taken it along.
@@ -56,4 +67,42 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
   }
 
   yield* catalog.entries.removeSchema(name);
+}
+
+/** Rewrites the `regnamespace` literals of stored SQL that name the schema. */
+function* renameInLiterals(
+  editor: SchemaEditor,
+  { id }: Address,
+  name: string,
+  { to, oid }: { readonly to: string; readonly oid: number },
+): Steps<void> {
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    const renamed = mapNamedObjects(node, (alias, text) =>
+      alias.oid === REGNAMESPACE.oid && splitNames(text, '.')?.[0] === name
+        ? quoteIdentifier(to)
+        : undefined,
+    );
+    return renamed ?? mapChildren(node, change);
+  };
+  const isOfSchema = ({ isSchema, relationId }: ViewUse): boolean =>
+    isSchema === true && relationId === id;
+  for (const reader of yield* descriptorsReferring(
+    editor,
+    id,
+    ({ to: end }) => end.kind === 'schema',
+  )) {
+    if (!isOwnable(reader)) continue;
+    const after = mapStoredSql(reader, (text) =>
+      text.uses.some(isOfSchema)
+        ? {
+            sql: text.rewritten(<T>(tree: T) => change(tree) as T),
+            uses: text.uses.map((use) =>
+              isOfSchema(use) ? { ...use, relationId: oid, schema: to } : use,
+            ),
+          }
+        : {},
+    );
+    yield* replaceStoredSql(editor, reader, after);
+  }
 }

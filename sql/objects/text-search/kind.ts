@@ -13,13 +13,15 @@ import type { DescriptorKind } from '../../ddl/object-kind.ts';
 import type { StoredText } from '../../plan/stored-texts.ts';
 import { mapStoredSql } from '../../plan/stored-texts.ts';
 import { replaceStoredSql } from '../stored-sql.ts';
-import type { Expr } from '../../parser/ast/ast.ts';
+import type { Cast, Expr } from '../../parser/ast/ast.ts';
 import { fullName } from '../../parser/names/relation-names.ts';
 import { mapChildren } from '../../plan/renamed-types.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { descriptorOperations, requireFreePlace } from '../common-operations.ts';
 import { remapConfiguration } from '../remap.ts';
 import { rejectIfInStoredValues } from './search-objects.ts';
+import { mapNamedObjects } from '../../catalog/named-objects.ts';
+import { REGCONFIG } from '../../types/sql-type.ts';
 
 export const CONFIGURATION_KIND: DescriptorKind<ConfigurationDescriptor> = {
   ...descriptorOperations('text search configuration'),
@@ -66,7 +68,11 @@ function withNewName(
   const change = (node: unknown): unknown => {
     if (typeof node !== 'object' || node === null) return node;
     if (literals.has(node)) return { ...node, value: fullName(after) };
+    const renamed = mapNamedObjects(node, (alias, name) =>
+      alias.oid === REGCONFIG.oid && name === fullName(before) ? fullName(after) : undefined,
+    );
     const expr = node as Expr;
+    if (renamed !== undefined && !literals.has((expr as Cast).operand)) return renamed;
     const isOfSearch = expr.kind === 'function call' && /tsvector|tsquery|^ts_/.test(expr.name);
     const named = isOfSearch ? configurationNamedBy(expr.args[0]) : undefined;
     if (named?.schema === before.schema && named.name === before.name) literals.add(named.literal);

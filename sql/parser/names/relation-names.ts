@@ -55,6 +55,29 @@ export function simpleNameOfText(text: string): string {
   return name;
 }
 
+/** Splits the text of a `regprocedure` into the function's name and the names of its argument types. */
+export function signatureOfText(text: string): { name: string; types: readonly string[] } {
+  const [, name, list = ''] = /^((?:"[^"]*"|[^("])+)\((.*)\)$/s.exec(text.trim()) ?? [];
+  if (name === undefined) {
+    throw new SqlError(SQLSTATE.INVALID_TEXT_REPRESENTATION, 'expected a left parenthesis');
+  }
+  // Do not split at commas inside parentheses, as in `numeric(3,2), text`.
+  const types = list.trim() === '' ? [] : list.split(/,(?![^(]{0,100}\))/);
+  return { name: name.trimEnd(), types: types.map((each) => each.trim()) };
+}
+
+/** Splits the text of a `regoper` or `regoperator`. The symbol is empty if the text is malformed. */
+export function operatorOfText(text: string): {
+  schema: string | undefined;
+  symbol: string;
+  types: readonly string[] | undefined;
+} {
+  const [, home, symbol = '', list] =
+    /^(?:(.{1,300})\.)?([^\s\w(]+)\s*(?:\((.*)\))?$/s.exec(text.trim()) ?? [];
+  const schema = home === undefined ? undefined : relationOfText(home).name;
+  return { schema, symbol, types: list?.split(',').map((each) => each.trim()) };
+}
+
 /** Returns the name as error messages show it, without quotes: `"My Table"` becomes `My Table`. */
 export function plainName(text: string): string {
   const { schema, name } = relationOfText(text);

@@ -17,6 +17,8 @@ import type { Expr, FunctionCall, TableAlias, TableRef, TypeName } from '../../p
 import { fullName, regclassLiteral } from '../../parser/names/relation-names.ts';
 import { printQuery } from '../../parser/print/print.ts';
 import { bindForDescription } from './view-binding.ts';
+import { mapNamedObjects, objectNamed } from '../../catalog/named-objects.ts';
+import { StoredNames } from '../../catalog/stored-names.ts';
 
 type Find = (id: number) => Descriptor | undefined;
 
@@ -56,6 +58,10 @@ export function withCurrentNames<T>(
   find: Find,
   routineOf?: RoutineOf,
 ): T {
+  const names = new StoredNames(
+    { relation: () => undefined, type: () => undefined, collation: () => undefined, byId: find },
+    uses,
+  );
   const usesOf = (schema: string | undefined, key: string): ViewUse[] =>
     uses.filter((each) => each.schema === schema && each.name === key);
   const changesOf = (part: Expr | TableRef | TypeName): object | undefined => {
@@ -65,9 +71,15 @@ export function withCurrentNames<T>(
       const plain = (name: string): string =>
         name.replaceAll(/"([a-z_][a-z\d_]*\$[a-z\d_$]*)"/gu, '$1');
       const use = uses.find((each) => plain(fullName(each)) === plain(literal.value));
-      const now = use && asRelation(find(use.relationId));
-      return now && { operand: { ...literal, value: fullName(now) } };
+      const now = use?.indexOid === undefined ? use && asRelation(find(use.relationId)) : undefined;
+      if (now !== undefined) return { operand: { ...literal, value: fullName(now) } };
     }
+    const renamed = mapNamedObjects(
+      part,
+      (alias, text) =>
+        objectNamed(alias, text, names, (...name) => names.relationInString(...name))?.text,
+    );
+    if (renamed !== undefined) return renamed;
     if (!('kind' in part)) {
       const [use] =
         'arrayDimensions' in part ? usesOf(part.schema, keyName('type', part.name)) : [];

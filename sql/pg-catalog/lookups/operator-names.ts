@@ -7,15 +7,12 @@ import { inputTypes } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
-import { relationOfText } from '../../parser/names/relation-names.ts';
+import { operatorOfText } from '../../parser/names/relation-names.ts';
 import type { ObjectNames } from '../../types/format-context.ts';
 import { REGTYPE, typeOid } from '../../types/sql-type.ts';
 import type { Naming } from './object-names.ts';
 import { usedExclusionOperators } from '../rows/exclusion-operators.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
-
-/** Captures an operator's optional schema, its symbol and its optional operand types. */
-const WRITTEN = /^(?:(.{1,300})\.)?([^\s\w(]+)\s*(?:\((.*)\))?$/s;
 
 export class OperatorNames {
   readonly #schema: SchemaSnapshot;
@@ -65,16 +62,13 @@ export class OperatorNames {
   }
 
   #find(text: string, hasTypes: boolean): number | undefined {
-    const [, home, symbol = '', list] = WRITTEN.exec(text.trim()) ?? [];
+    const { schema, symbol, types: list } = operatorOfText(text);
     if (hasTypes !== (list !== undefined)) return undefined;
-    const all = this.#candidates(
-      home === undefined ? this.#path : [relationOfText(home).name],
-      symbol,
-    );
+    const all = this.#candidates(schema === undefined ? this.#path : [schema], symbol);
     if (all.length === 0) return undefined;
-    const types = list?.split(',').map((each) => {
-      return /^\s*none\s*$/i.test(each) ? 0 : this.#names.oidOf(REGTYPE.oid, each.trim());
-    });
+    const types = list?.map((each) =>
+      /^none$/i.test(each) ? 0 : this.#names.oidOf(REGTYPE.oid, each),
+    );
     if (types !== undefined)
       return all.find((each) => operandsOf(each).join() === types.join())?.id;
     if (all.length === 1) return all[0]?.id;

@@ -13,7 +13,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { parameterNames } from '../../functions/parameter-names.ts';
 import type { RoutineHooks } from '../../functions/system/routine-functions.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
-import { fullName, relationOfText } from '../../parser/names/relation-names.ts';
+import { fullName, relationOfText, signatureOfText } from '../../parser/names/relation-names.ts';
 import { isExtensionFunction } from '../../functions/extension-functions.ts';
 import type { ObjectNames } from '../../types/format-context.ts';
 import { REGTYPE, UNKNOWN, typeOid } from '../../types/sql-type.ts';
@@ -73,14 +73,9 @@ export class RoutineLookups implements RoutineHooks {
       return found && `${this.#displayName(found)}(${types?.join()})`;
     },
     oidOf: (text) => {
-      const [, name, list = ''] = /^((?:"[^"]*"|[^("])+)\((.*)\)$/s.exec(text.trim()) ?? [];
-      if (name === undefined) {
-        throw new SqlError(SQLSTATE.INVALID_TEXT_REPRESENTATION, 'expected a left parenthesis');
-      }
-      // Do not split at commas inside parentheses, as in `numeric(3,2), text`.
-      const written = list.trim() === '' ? [] : list.split(/,(?![^(]{0,100}\))/);
-      const types = written.map((each) => this.#names.oidOf(REGTYPE.oid, each.trim())).join();
-      return this.#candidates(relationOfText(name.trimEnd())).find(
+      const { name, types: written } = signatureOfText(text);
+      const types = written.map((each) => this.#names.oidOf(REGTYPE.oid, each)).join();
+      return this.#candidates(relationOfText(name)).find(
         ({ argTypes }) => argTypes.join() === types,
       )?.oid;
     },

@@ -145,3 +145,15 @@ describe('definitions', () => {
     });
   });
 });
+
+it('records the index and the schema that a literal names only once the upgrade is finalized', async () => {
+  const run = await openAt(OLD, 'CREATE SCHEMA s; CREATE TABLE t (a int); CREATE INDEX i ON t (a)');
+  const create = "CREATE VIEW v AS SELECT 'i'::regclass AS i, 's'::regnamespace AS s";
+  const drops = ['DROP INDEX i', 'DROP SCHEMA s'];
+  await run(create);
+  expect(await run('SELECT * FROM v')).toEqual(['i|s']);
+  expect(await exceptions(run, drops, 'accepted')).toEqual([]);
+  setClusterVersion(NEW);
+  await run(`DROP VIEW v; ${create}`);
+  for (const drop of drops) await expect(run(drop)).rejects.toThrow('other objects depend on it');
+});
