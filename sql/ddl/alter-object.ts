@@ -7,7 +7,7 @@ import type { Owned } from '../catalog/roles/role-privileges.ts';
 import { columnsWithOwner, ownerOf, withOwner } from '../catalog/roles/role-privileges.ts';
 import type { RoleSpec } from '../parser/ast/ast-roles.ts';
 import type { ObjectMove } from '../parser/ast/ast-schema.ts';
-import { newOwner } from './names/role-names.ts';
+import { changedOwner } from './names/role-names.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 import { edgesAround } from './dependency-graph.ts';
 import type { Place } from './object-kind.ts';
@@ -69,16 +69,16 @@ function* objectsSharingOwner(editor: SchemaEditor, { id }: Ownable): Steps<Owna
 }
 
 /**
- * Checks the privileges for an ownership change and returns the new owner's OID. Returns undefined if the role already
- * owns the object.
+ * Checks the privileges for an ownership change and returns the new owner's OID. Returns undefined if the owner stays
+ * the same.
  */
 export function* ownerAfter(
   editor: SchemaEditor,
   object: Ownable,
   spec: RoleSpec,
 ): Steps<number | undefined> {
-  const role = yield* newOwner(editor, spec);
-  if (role.oid === ownerOf(object)) return undefined;
+  const role = yield* changedOwner(editor, spec);
+  if (role === undefined || role.oid === ownerOf(object)) return undefined;
   yield* kindOfDescriptor(editor.ports.kinds, object).checkOwner(
     editor,
     object,

@@ -5,6 +5,7 @@
  * - Privileges that were granted to or by the role are dropped.
  * - A permissive policy no longer names the role. A restrictive policy names the role's members instead.
  * - Its views and SECURITY DEFINER functions run with the privileges of their user, not with those of a superuser.
+ * - Its materialized views lose their grants, because a refresh always runs with the privileges of the owner.
  */
 import type { Ownable, PolicyDescriptor } from '../catalog/descriptors.ts';
 import type { Acl } from '../catalog/roles/acl.ts';
@@ -18,6 +19,7 @@ import type {
 } from '../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
+import { materializedOf } from '../catalog/tables/table-kinds.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
 import type { LocalDescriptor } from '../objects/database/contents.ts';
 import { mapNodes } from '../catalog/store/descriptor-nodes.ts';
@@ -140,11 +142,18 @@ export class RoleMap {
       case 'table': {
         const { columns, rowSecurity, name } = after;
         const policies = rowSecurity?.policies.flatMap((each) => this.#policy(each, name)) ?? [];
-        return {
+        const table = {
           ...after,
           columns: columns.map(column),
           rowSecurity: rowSecurity && { ...rowSecurity, policies },
         };
+        const hasGrants = [table, ...table.columns].some(({ acl }) => acl !== undefined);
+        if (!losesOwnerRights || materializedOf(table) === undefined || !hasGrants) return table;
+        notices.add(
+          `materialized view "${name}" is restored without its grants, because ${reason}`,
+        );
+        const bare = table.columns.map((each) => ({ ...each, acl: undefined }));
+        return { ...table, acl: undefined, columns: bare };
       }
       case 'view': {
         const view = { ...after, columns: after.columns.map(column) };

@@ -66,24 +66,28 @@ export function newRoleName(editor: SchemaEditor, { name, who, position }: RoleS
   });
 }
 
-/**
- * Resolves a new owner and checks that the user is a member of that role. If a superuser names a role that does not
- * exist, the bootstrap superuser becomes the owner, with a warning. This lets a dump load without its roles.
- */
+/** Resolves the owner of a new object, and checks that the user is a member of that role. */
 export function* newOwner(editor: SchemaEditor, spec: RoleSpec): Steps<Role> {
-  const { ports } = editor;
-  const roles = yield* editor.newestRoles();
-  const privileges = yield* editor.userPrivileges();
-  const { who, name } = spec;
-  const isUnknown = who === undefined && roleNamed(roles, name) === undefined;
-  if (isUnknown && name !== ports.user.login && privileges.isSuperuser) {
-    const bootstrap = must(roleWithOid(roles, BOOTSTRAP));
-    const owner = `using "${bootstrap.name}" as the owner instead`;
-    ports.warn(SQLSTATE.WARNING, `role "${name}" does not exist: ${owner}`);
-    return bootstrap;
-  }
-  const role = requireRecipient(editor, roles, spec);
-  if (privileges.canSetRole(role.oid)) return role;
+  const role = requireRecipient(editor, yield* editor.newestRoles(), spec);
+  if ((yield* editor.userPrivileges()).canSetRole(role.oid)) return role;
   const message = `must be member of role "${role.name}"`;
   throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
+}
+
+/**
+ * Like `newOwner`, for OWNER TO. A dump must load without its roles. So if a superuser's dump names a role that does
+ * not exist, this warns and returns undefined, and the object keeps its owner.
+ */
+export function* changedOwner(editor: SchemaEditor, spec: RoleSpec): Steps<Role | undefined> {
+  const { ports } = editor;
+  const { who, name } = spec;
+  const roles = yield* editor.newestRoles();
+  const isUnknown =
+    who === undefined && name !== ports.user.login && roleNamed(roles, name) === undefined;
+  // Every version of pg_dump turns this setting off. Only newer versions also empty the search path.
+  const isMissingInDump = isUnknown && ports.currentSetting('check_function_bodies') === 'off';
+  if (!isMissingInDump || !(yield* editor.userPrivileges()).isSuperuser)
+    return yield* newOwner(editor, spec);
+  ports.warn(SQLSTATE.WARNING, `role "${name}" does not exist, so the owner is not changed`);
+  return undefined;
 }

@@ -31,7 +31,7 @@ import type {
   DropDatabase,
 } from '../../parser/ast/ast-databases.ts';
 import { withObjectOwner } from '../role/owners.ts';
-import { newOwner } from '../../ddl/names/role-names.ts';
+import { changedOwner, newOwner } from '../../ddl/names/role-names.ts';
 import { changedSettings } from '../role/role-settings.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { copyContents, dropContents } from './contents.ts';
@@ -221,7 +221,8 @@ function* alterDatabase(
       return;
     }
     case 'owner': {
-      const role = yield* newOwner(editor, change.owner);
+      const role = yield* changedOwner(editor, change.owner);
+      if (role === undefined) return;
       if (!createsDatabases(editor, roles)) {
         throw denied('permission denied to change owner of database');
       }

@@ -6,7 +6,7 @@ import { databasesOf } from '../../catalog/roles/databases.ts';
 import { notOwner } from '../../catalog/roles/denials.ts';
 import { ownerOf, withOwner } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { newOwner } from '../../ddl/names/role-names.ts';
+import { changedOwner } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { AlterLargeObject } from '../../parser/ast/ast-roles.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
@@ -38,7 +38,8 @@ export function* alterLargeObject(
   { oid, owner }: AlterLargeObject,
 ): Steps<void> {
   const { store, object } = yield* lockOwnObject(editor, oid);
-  yield* store.save(object, withOwner(object, (yield* newOwner(editor, owner)).oid));
+  const role = yield* changedOwner(editor, owner);
+  if (role !== undefined) yield* store.save(object, withOwner(object, role.oid));
 }
 
 export function* commentOnLargeObject(

@@ -8,7 +8,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
 import { changedAcl, defaultAcl, sameAcl, sortedAcl } from '../../catalog/roles/acl.ts';
 import { checkSchemaChange } from '../extension/members.ts';
-import { dependOnRole, newOwner } from '../../ddl/names/role-names.ts';
+import { changedOwner, dependOnRole } from '../../ddl/names/role-names.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
 import { withOwner, ownedObject } from '../../catalog/roles/role-privileges.ts';
 import type {
@@ -98,7 +98,8 @@ export function* alterSchemaOwner(editor: SchemaEditor, name: string, spec: Role
   yield* editor.requireSchema(name);
   yield* editor.requireSchemaOwner(name);
   yield* checkSchemaChange(editor.catalog, name);
-  const role = yield* newOwner(editor, spec);
+  const role = yield* changedOwner(editor, spec);
+  if (role === undefined) return;
   yield* editor.requireCreateSchemaPrivilege();
   yield* editor.editRoles((roles) => withObjectOwner(roles, 'n', name, role.oid));
 }

@@ -7,7 +7,7 @@ import { denied, notOwner } from '../../catalog/roles/denials.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { subscriptionsIn, subscriptionsOf } from '../../catalog/roles/subscriptions.ts';
-import { newOwner } from '../../ddl/names/role-names.ts';
+import { changedOwner } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, invalidParameterValue, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -179,8 +179,8 @@ function* planChange(
       requireFreeName(editor, yield* editor.rolesInTxn(), change.to);
       return write({ name: change.to });
     case 'owner': {
-      const owner = yield* newOwner(editor, change.owner);
-      if (owner.oid === before.owner) return undefined;
+      const owner = yield* changedOwner(editor, change.owner);
+      if (owner === undefined || owner.oid === before.owner) return undefined;
       if (owner.isSuperuser) return write({ owner: owner.oid });
       throw ownerMustBeSuperuser(before);
     }
