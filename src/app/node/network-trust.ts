@@ -3,9 +3,8 @@
  * reaches a peer port could read and change all data, so the operator must either provide certificates or declare the
  * network trusted.
  *
- * Clusters that predate certificate support, and their startup scripts, do neither. They keep running, with a warning.
- * But a node that last ran with certificates refuses to start without them, so that it cannot become insecure by
- * accident.
+ * Clusters that earlier releases started with neither keep running, with a warning. Any other node refuses to start
+ * that way, so that it cannot become insecure by accident.
  */
 import { isOwnMachine } from '../../../base/ip-address.ts';
 import type { NodeAddress } from '../../../cluster/membership/membership-record.ts';
@@ -25,21 +24,28 @@ export function networkWarnings(members: readonly NodeAddress[], trust: Trust): 
 }
 
 /**
- * Throws `ConfigError` if the node had certificates at its previous start (`before`) and would now be exposed without
- * them.
+ * Throws `ConfigError` if the node would be exposed, unless its previous start (`before`) was already on a network
+ * without certificates.
  */
 export function checkNetworkTrust(
   members: readonly NodeAddress[],
   trust: Trust,
-  before: Trust | undefined,
+  before: { readonly members: readonly NodeAddress[]; readonly trust: Trust } | undefined,
 ): void {
-  if (before?.certs === undefined || !isExposed(members, trust)) return;
-  throw new ConfigError(
-    `this node previously used certificates, and refuses to start without them: ${REMEDY}`,
-  );
+  if (!isExposed(members, trust)) return;
+  if (before?.trust.certs !== undefined) {
+    throw new ConfigError(
+      `this node previously used certificates, and refuses to start without them: ${REMEDY}`,
+    );
+  }
+  if (before === undefined || !usesNetwork(before.members))
+    throw new ConfigError(`${DANGER}: ${REMEDY}`);
 }
 
 function isExposed(members: readonly NodeAddress[], { certs, isNetworkInsecure }: Trust): boolean {
-  if (certs !== undefined || isNetworkInsecure || members.length === 1) return false;
-  return !members.every(({ host }) => isOwnMachine(host));
+  return certs === undefined && !isNetworkInsecure && usesNetwork(members);
+}
+
+function usesNetwork(members: readonly NodeAddress[]): boolean {
+  return members.length > 1 && !members.every(({ host }) => isOwnMachine(host));
 }

@@ -24,7 +24,7 @@ import { DEFAULT_MEMORY_BYTES, formatSize } from '../../app/node/memory-shares.t
 import { readHostSettings } from '../../app/host/directory/host-file.ts';
 import { hostResources, nodeCountFor } from '../../app/host/supervisor/host-size.ts';
 import { formatMembers } from '../../app/node/members.ts';
-import { networkWarnings } from '../../app/node/network-trust.ts';
+import { checkNetworkTrust, networkWarnings } from '../../app/node/network-trust.ts';
 import { hostWarnings } from '../../app/node/host-warnings.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from '../cli/access-flags.ts';
 import { delayArguments, delaysOf } from '../../app/flags/delay-flags.ts';
@@ -150,6 +150,8 @@ export function hostOptionsOf(values: StartFlags): HostOptions {
         )
       : nodesOf(today, founders);
   const members = today?.members ?? founders;
+  // Each node checks this too, but its error would appear only in its log.
+  if (known.length === 0) checkNetworkTrust(members, settings, undefined);
   const isAlone = nodes.length === members.length;
   const ofHosts = isAlone ? [] : hostWarnings(members);
   const clusterId =

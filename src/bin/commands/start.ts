@@ -141,7 +141,8 @@ async function configure(
       `cannot change --peer-port: the other members know node ${self.id} by port ${self.peerPort}`,
     );
   }
-  checkNetworkTrust(membersOf(cluster), settings, known?.settings);
+  const previous = known && { members: membersOf(known), trust: known.settings };
+  checkNetworkTrust(membersOf(cluster), settings, previous);
   const own = {
     host: host ?? known?.host ?? self.host,
     sqlPort,

@@ -87,6 +87,14 @@ describe('the plan of a host', () => {
     [['--nodes-per-host', '3', '--shared-port', 'on'], '--shared-port takes a whole number'],
     [['--nodes-per-host', '3', '--shared-port', '7432'], '7432 is also a port of node 1'],
     [['--nodes-per-host', 'auto', '--host', '127.0.0.9', ...MEMBERS], 'names no node on 127.0.0.9'],
+    [
+      ['--nodes-per-host', '1', '--init-nodes', '1=127.0.0.1:7532,2=node2.invalid:7532'],
+      'the nodes communicate without certificates',
+    ],
+    [
+      ['--id', '1', '--init-nodes', '1=127.0.0.1:7532,2=node2.invalid:7532'],
+      'the nodes communicate without certificates',
+    ],
   ])('is refused for %j', async (flags, message) => {
     await expect(runCommandLine('start', '--data', directoryWith(), ...flags)).rejects.toThrow(
       message,

@@ -16,7 +16,7 @@ describe('nodes without certificates', () => {
       membersAt('10.0.0.1'),
     ]) {
       expect(networkWarnings(members, bare)).toEqual([]);
-      expect(() => checkNetworkTrust(members, bare, secure)).not.toThrow();
+      expect(() => checkNetworkTrust(members, bare, { members, trust: secure })).not.toThrow();
     }
   });
 
@@ -26,17 +26,27 @@ describe('nodes without certificates', () => {
         'data: create certificates with "quorate cert" and start all nodes with --certs DIR, or use ' +
         '--insecure-network on if the network is trusted',
     ]);
-    for (const before of [undefined, bare, trusted]) {
-      expect(() => checkNetworkTrust(apart, bare, before)).not.toThrow();
+    for (const before of [bare, trusted]) {
+      expect(() => checkNetworkTrust(apart, bare, { members: apart, trust: before })).not.toThrow();
     }
     for (const trust of [trusted, secure]) expect(networkWarnings(apart, trust)).toEqual([]);
   });
 
+  it('refuse their first start on a network, unless it is trusted', () => {
+    const local = { members: membersAt('127.0.0.1', '127.0.0.2', '127.0.0.3'), trust: bare };
+    for (const before of [undefined, local]) {
+      expect(() => checkNetworkTrust(apart, bare, before)).toThrow(networkWarnings(apart, bare)[0]);
+      for (const trust of [trusted, secure])
+        expect(() => checkNetworkTrust(apart, trust, before)).not.toThrow();
+    }
+  });
+
   it('refuse to start if they had certificates before, unless the network is trusted', () => {
-    expect(() => checkNetworkTrust(apart, bare, secure)).toThrow(
+    const before = { members: apart, trust: secure };
+    expect(() => checkNetworkTrust(apart, bare, before)).toThrow(
       'this node previously used certificates, and refuses to start without them: create certificates with "quorate cert"',
     );
-    expect(() => checkNetworkTrust(apart, trusted, secure)).not.toThrow();
-    expect(() => checkNetworkTrust(apart, secure, secure)).not.toThrow();
+    expect(() => checkNetworkTrust(apart, trusted, before)).not.toThrow();
+    expect(() => checkNetworkTrust(apart, secure, before)).not.toThrow();
   });
 });
