@@ -80,7 +80,7 @@ export class ClusterVersion {
     this.#known = Math.max(this.#known, version);
   }
 
-  /** Sets the version of a new cluster. A member that has not been heard from has no data, and is ignored. */
+  /** Sets the version of a new cluster. Every founding member has announced its release by then. */
   bootstrap(): void {
     const releases = Array.from(this.#announced.values(), ({ record, release }) =>
       record <= this.#membership.current.version ? release : OLDEST_PEER_VERSION,

@@ -68,8 +68,8 @@ it('nodes with certificates serve clients, reload certificates, and reject a pee
     starts.push(start);
     return start;
   };
-  await serving(startAt(here, 2, at(`certs-${here}`)));
   const other = startAt(there, 1, at(`certs-${there}`));
+  await serving(startAt(here, 2, at(`certs-${here}`)));
   await serving(other);
   const client = await WireClient.connect({
     host: there,

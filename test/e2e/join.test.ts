@@ -53,9 +53,8 @@ it('form a cluster after quorate init on one node, including a node that starts 
   const init = new Command(['init', '--data', dirOf(2)]);
   expect(await init.exit).toBe(0);
   expect(init.output).toContain(`with the members ${join(0, 1, 2).replaceAll(',', ', ')}`);
-  await serves(1);
   await waits(start(3, '--join', join(0, 1, 2)));
-  await serves(3);
+  for (const id of [1, 3]) await serves(id);
   const client = await WireClient.connect({
     host: HOST,
     port: port(5),

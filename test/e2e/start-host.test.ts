@@ -276,13 +276,12 @@ describe('the nodes of two hosts', () => {
       starts.push(start);
       return start;
     };
-    const here = startAt(0, 2);
+    const [here, there] = [startAt(0, 2), startAt(1, 1)];
     await here.serving();
     const note = `2 of the voters of every range are on ${HOST}: the cluster becomes unavailable if that host fails`;
     expect(here.output).toContain(note);
     expect(nodesIn(dirs[0] ?? '').map(({ id }) => id)).toEqual([1, 3]);
     await query(HOST, port + 3, 'CREATE TABLE t (id integer PRIMARY KEY)');
-    const there = startAt(1, 1);
     await there.serving();
     expect(nodesIn(dirs[1] ?? '').map(({ id }) => id)).toEqual([2]);
     expect(await query('127.0.0.2', port + 3, 'SELECT count(*) FROM t')).toEqual([['0']]);

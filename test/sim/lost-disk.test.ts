@@ -179,35 +179,50 @@ it('a new single node does not report a missing member', async () => {
   expect(must(cluster.at(1).node).waitsFor).toMatch(/creating or joining its cluster$/);
 });
 
-it('a cluster bootstraps with two members, and the third can join much later', async () => {
+it('a cluster bootstraps only when its last founding member has started', async () => {
   const world = new SimWorld(3);
   const cluster = new EmbeddedCluster(world, { size: 3 });
-  await cluster.boot(1);
-  await world.run(30_000);
-  expect(must(cluster.at(1).node).waitsFor).toMatch(/2 of its 3 members.*nodes 2, 3/);
-  await cluster.boot(3);
-  const isUp = (id: number): boolean => cluster.at(id).node?.isReady === true;
-  expect(await world.run(5000, () => isUp(1) && isUp(3))).toBe(true);
-  await world.run(600_000);
+  const isReady = (id: number): boolean => cluster.at(id).node?.isReady === true;
+  for (const id of [1, 3]) await cluster.boot(id);
+  expect(await world.run(60_000, () => [1, 3].some(isReady))).toBe(false);
+  expect(must(cluster.at(1).node).waitsFor).toMatch(/all 3 founding members.*from node 2$/);
   await cluster.boot(2);
-  expect(await world.run(5000, () => isUp(2))).toBe(true);
+  expect(await world.run(5000, () => [1, 2, 3].every(isReady))).toBe(true);
 });
 
-it('a founding member that is killed at any point of the bootstrap can still join', async () => {
-  for (let afterMs = 0; afterMs < 1500; afterMs += 100) {
-    const world = new SimWorld(4);
-    const cluster = new EmbeddedCluster(world, { size: 3 });
-    await cluster.boot(1);
-    await cluster.boot(2);
-    await world.run(afterMs);
-    cluster.crash(1);
-    await cluster.boot(3);
-    await world.run(2000);
-    await cluster.boot(1);
-    const isUp = world.run(20_000, () => cluster.machines.every(({ node }) => node?.isReady));
-    expect(await isUp, `killed after ${afterMs} ms`).toBe(true);
-  }
+it('two lost disks do not become a new, empty cluster', async () => {
+  const setting = await behind(1);
+  const { world, cluster } = setting;
+  const isReady = (id: number): boolean => cluster.at(id).node?.isReady === true;
+  for (const id of [2, 3]) cluster.replaceDisk(id);
+  for (const id of [2, 3]) await cluster.boot(id);
+  expect(await world.run(30_000, () => [2, 3].some(isReady))).toBe(false);
+  await cluster.boot(1);
+  expect(await world.run(30_000, () => [1, 2, 3].some(isReady))).toBe(false);
+  expect(must(cluster.at(2).node).waitsFor).toMatch(/lost data.*waiting for node 3;.*accept-loss/);
+  cluster.at(2).isLossAccepted = true;
+  expect(await untilReady(setting, 1, 2, 3)).toBe(true);
+  for (const id of [1, 2, 3]) expect(await countAt(setting, id)).toBe('SELECT 1 100');
 });
+
+it.each([[[1]], [[2, 3]], [[1, 2, 3]]])(
+  'the bootstrap completes if nodes %j are killed at any point of it',
+  async (killed) => {
+    for (let afterMs = 0; afterMs < 500; afterMs += 20) {
+      const world = new SimWorld(4 + afterMs);
+      const cluster = new EmbeddedCluster(world, { size: 3 });
+      for (const id of [1, 2, 3]) await cluster.boot(id);
+      await world.run(afterMs);
+      for (const id of killed) cluster.crash(id);
+      for (const id of killed) {
+        await world.run(1000);
+        await cluster.boot(id);
+      }
+      const isUp = world.run(20_000, () => cluster.machines.every(({ node }) => node?.isReady));
+      expect(await isUp, `killed after ${afterMs} ms`).toBe(true);
+    }
+  },
+);
 
 it('serves again after losing a disk in a cluster of one or two nodes', async () => {
   for (const size of [1, 2]) {
@@ -240,11 +255,11 @@ it('from a separately bootstrapped cluster is rejected until it is rebuilt from 
   for (const id of [1, 2, 3]) await cluster.stop(id);
   const old = cluster.copyDisk(3);
   for (const id of [1, 2, 3]) cluster.replaceDisk(id);
-  for (const id of [1, 2]) await cluster.boot(id);
-  expect(await untilReady(setting, 1, 2)).toBe(true);
+  await cluster.start();
   const client = await world.settle(setting.connect(1));
   await setting.all(client, ['create table t (id int primary key)', 'insert into t values (1)']);
 
+  await cluster.stop(3);
   cluster.replaceDisk(3, old);
   await cluster.boot(3);
   const waitsFor = (id: number): string | undefined => must(cluster.at(id).node).waitsFor;

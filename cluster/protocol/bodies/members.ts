@@ -4,7 +4,7 @@ import type { LogPosition } from '../replies.ts';
 /**
  * The state of a member:
  * - `blank`: has no data, and does not know whether it ever had any.
- * - `founder`: has no data, and has heard the same from a majority. It starts voting once a majority are founders.
+ * - `founder`: has no data, and has heard the same from all other members. It starts voting once all are founders.
  * - `rebuilding`: has lost some or all of its data. It follows the other members but does not vote yet.
  * - `member`: is a voting member.
  */

@@ -17,7 +17,7 @@ export interface MemberRecord {
   /** Random id of this data directory, chosen when the directory was initialized. */
   readonly directory: string;
   /**
-   * Directory ids of the majority that bootstrapped the cluster, by node id. Empty for clusters that predate member
+   * Directory ids of the nodes that bootstrapped the cluster, by node id. Empty for clusters that predate member
    * records.
    */
   readonly founders: Readonly<Record<string, string>>;

@@ -3,8 +3,9 @@
  * is.
  *
  * A node with an empty data directory cannot tell whether it is new or has lost its disk, so it asks the others:
- * - If a majority have reported, since this node started, that they have no data, they bootstrap the cluster. Each
- *   durably records that it is a founding member, and starts voting once a majority have done so.
+ * - If all the others have reported, since this node started, that they have no data, they bootstrap the cluster. Each
+ *   durably records that it is a founding member, and starts voting once all have done so. A majority is not enough,
+ *   because the missing node may have the only surviving copy of an existing cluster.
  * - If another node is already a voting member, this node is rebuilt from the others (`rebuild.ts`).
  *
  * What a node knows about the others only grows, so nodes may start or crash in any order.
@@ -65,11 +66,6 @@ export interface MembershipPorts {
 
 const TICK_MS = 100;
 /**
- * How long a majority of founding members waits for the rest before bootstrapping. The first election takes longer than
- * this anyway.
- */
-const BOOTSTRAP_GRACE_MS = 500;
-/**
  * A rebuilt node advances its incarnation number by this much, to exceed any number that currently unreachable peers
  * may have seen.
  */
@@ -90,7 +86,6 @@ export class Membership {
   /** The latest incarnation of this node that any peer has reported seeing. */
   #incarnationSeenByPeers: Incarnation = { number: 0, name: '' };
   #written: Promise<void> = Promise.resolve();
-  #majoritySinceMs: number | undefined;
   #loggedReason = '';
   /** Name of the last outdated incarnation that was logged, so that the warning is not repeated. */
   #loggedOutdatedName = '';
@@ -183,7 +178,7 @@ export class Membership {
       const silent = this.#others().filter((id) => !this.#ports.transport.isUp(id));
       if (silent.length === 0)
         return 'this node has no data yet, and is creating or joining its cluster';
-      return `this node has no data; bootstrapping the cluster needs ${majority} of its ${this.#memberCount} members, and there is no answer from ${nodesOf(silent)}`;
+      return `this node has no data; bootstrapping the cluster needs all ${this.#memberCount} founding members, and there is no answer from ${nodesOf(silent)}`;
     }
     const missing = this.#others().filter(
       (id) => !this.#ports.transport.isUp(id) || this.#announcements.get(id)?.state !== 'member',
@@ -266,11 +261,11 @@ export class Membership {
   }
 
   /**
-   * Advances a blank node. It becomes a founding member if a majority have no data. If another node is already a voting
+   * Advances a blank node. It becomes a founding member if no node has data. If another node is already a voting
    * member, this node may have lost its data and starts rebuilding.
    */
   async #advanceBlank(): Promise<void> {
-    if (this.#mayBootstrap && this.#emptyPeers.size + 1 >= this.#majority) {
+    if (this.#mayBootstrap && this.#others().every((id) => this.#emptyPeers.has(id))) {
       await this.#become('founder');
       return;
     }
@@ -292,12 +287,7 @@ export class Membership {
       await this.#become(isFounder ? 'member' : 'rebuilding', heard.founders);
       return;
     }
-    const count = Object.keys(founders).length;
-    if (count < this.#majority || !this.#mayBootstrap) return;
-    const now = this.#ports.env.clock.monotonicMs();
-    this.#majoritySinceMs ??= now;
-    const isLate = now - this.#majoritySinceMs >= BOOTSTRAP_GRACE_MS;
-    if (count < this.#memberCount && !isLate) return;
+    if (!this.#mayBootstrap || !this.#others().every((id) => id in founders)) return;
     this.#ports.version.bootstrap();
     await this.#become('member', founders);
   }
@@ -521,8 +511,8 @@ function foundersIn(text: string): Readonly<Record<string, string>> | undefined 
 }
 
 /**
- * Checks whether two sets of founding members come from separate bootstraps. Any two majorities share a member, and
- * that member had a different directory in each bootstrap.
+ * Checks whether two sets of founding members come from separate bootstraps. Any two share a member, also where an
+ * earlier release bootstrapped with a majority. That member had a different directory in each bootstrap.
  */
 function areBootstrappedSeparately(
   a: Readonly<Record<string, string>>,
