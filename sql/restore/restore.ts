@@ -28,7 +28,7 @@ import type { RestoreTarget } from '../parser/ast/ast-restore.ts';
 import { type BackupSource, publishedBytes, readCluster, readDatabases } from './backup-catalog.ts';
 import { storedFormOf } from './converted-values.ts';
 import { NewIds } from './new-ids.ts';
-import { warnOfSlots } from './open-slots.ts';
+import { invalidateSlots } from './open-slots.ts';
 import { planCluster } from './restore-cluster.ts';
 import { databaseInBackup, planDatabase } from './restore-database.ts';
 import type { Restore, RestorePlanner, TableLoad } from './restore-plan.ts';
@@ -100,7 +100,7 @@ export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Step
         yield* ports.yieldIfDue();
         requireSameForm(table, must(final.tables[i]));
       }
-      yield* warnOfSlots(editor.ports.txn, restore, tables);
+      yield* invalidateSlots(editor, restore, request.target, tables);
       yield* final.publish();
     });
     return { ...loaded, tableCount: tables.length, notices, warnings };

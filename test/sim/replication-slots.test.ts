@@ -62,6 +62,20 @@ function commits({ changes }: ReplicationConsumer): bigint[] {
 }
 
 describe('a replication slot', () => {
+  it('is invalidated by a restore, which also ends its stream', async () => {
+    const { world, sql, stream, connect, slot, protections } = await start(1);
+    await sql('INSERT INTO t VALUES (1)');
+    await sql("BACKUP TO 'file:b' WITH (standalone)");
+    await sql(CREATE);
+    const consumer = await stream();
+    expect(await sql("RESTORE TABLE t AS u FROM 'file:b'")).toMatch(/^RESTORE/);
+    await world.run(3000);
+    expect(await slot('wal_status, active')).toBe('lost f');
+    consumer.disconnect();
+    expect(await (await connect()).query(START)).toEqual(['55000']);
+    expect(await protections()).toBe(0);
+  });
+
   it('admits one consumer, and continues at another node after a crash', async () => {
     const { world, cluster, sql, connect, stream, slot, startSweeper, protections } =
       await start(3);

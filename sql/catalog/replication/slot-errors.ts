@@ -41,6 +41,7 @@ const LOSSES: Readonly<Record<SlotLoss, string>> = {
   disk_full: 'it kept old row versions on a nearly full disk',
   removed: 'it did not advance for --feed-retention, or a disk was nearly full',
   recovered: '"quorate recover" has run, which can lose commits',
+  restored: 'RESTORE has added a table whose rows the slot cannot send',
 };
 
 export function slotLost(name: string, loss: SlotLoss): SqlError {

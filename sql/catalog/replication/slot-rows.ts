@@ -52,9 +52,11 @@ export interface Slot extends SlotDefinition, SlotProgress {
   readonly token: string | undefined;
   /** Until this time, the protection stays at `createdTs`, because sessions read the snapshot there. */
   readonly snapshotUntilTs: Timestamp | undefined;
+  /** Set if RESTORE has added rows that the slot cannot decode. */
+  readonly missesRestoredRows?: boolean | undefined;
 }
 
-export type SlotLoss = NonNullable<Protection['lost']> | 'recovered' | 'removed';
+export type SlotLoss = NonNullable<Protection['lost']> | 'recovered' | 'restored' | 'removed';
 
 /** A new row cannot contain its own commit timestamp. The next write stores the positions that derive from it. */
 export type NewSlot = SlotDefinition & Partial<Slot>;
@@ -106,13 +108,20 @@ export async function deleteSlot(
   await releaseIn(txn, slotProtectionOwner(name));
 }
 
+/** Release 8 ignores the new field, but also takes a slot without a protection to be lost. */
+export async function invalidateForRestore(txn: KvTxn, slot: Slot): Promise<void> {
+  await writeSlot(txn, { ...slot, missesRestoredRows: true });
+  await releaseIn(txn, slotProtectionOwner(slot.name));
+}
+
 export async function currentRecovery(txn: KvTxn): Promise<string | undefined> {
   const value = await txn.get(RECOVERY_KEY, undefined);
   return value && asBuffer(value).toString('hex');
 }
 
 /** Returns why the slot can no longer be used, or undefined if it can. */
-export async function lossOf(txn: KvTxn, slot: SlotDefinition): Promise<SlotLoss | undefined> {
+export async function lossOf(txn: KvTxn, slot: Slot): Promise<SlotLoss | undefined> {
+  if (slot.missesRestoredRows === true) return 'restored';
   if (slot.recovery !== (await currentRecovery(txn))) return 'recovered';
   const protection = await protectionIn(txn, slotProtectionOwner(slot.name));
   // The row of a lost protection is removed after a while.
