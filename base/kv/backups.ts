@@ -87,6 +87,8 @@ export interface KeyOptions {
 }
 
 export interface OpenOptions extends KeyOptions {
+  /** Makes the unencrypted backup that `onWarning` would report an error instead. */
+  readonly refusesPlaintext?: boolean | undefined;
   readonly reserve?: ReserveMemory | undefined;
   /** The time to restore. Defaults to the newest restorable point. */
   readonly asOf: Timestamp | undefined;

@@ -136,10 +136,17 @@ function requestOf({ options }: Backup): BackupRequest {
   const fullEveryMs = durationOf('full_every', given.text('full_every'));
   if (fullEveryMs !== undefined && kind !== 'continuous')
     throw invalidOption('option "full_every" requires option "continuous"');
-  const [key, isUnencrypted] = [given.text('key'), given.flag('unencrypted')];
-  if (key !== undefined && isUnencrypted)
-    throw invalidOption('options "key" and "unencrypted" cannot be used together');
+  const { key, isUnencrypted } = encryptionOf(given);
   return { kind, fullEveryMs, keepMs: durationOf('keep', given.text('keep')), key, isUnencrypted };
+}
+
+export function encryptionOf(given: BackupOptions<'key' | 'unencrypted'>): {
+  readonly key: string | undefined;
+  readonly isUnencrypted: boolean;
+} {
+  const [key, isUnencrypted] = [given.text('key'), given.flag('unencrypted')];
+  if (key === undefined || !isUnencrypted) return { key, isUnencrypted };
+  throw invalidOption('options "key" and "unencrypted" cannot be used together');
 }
 
 export function* backUp(ctx: Context, statement: Backup, job: Job, mode: RunMode): Steps<string> {

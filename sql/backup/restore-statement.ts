@@ -21,7 +21,7 @@ import { microsOfTimestamp } from '../exec/session-env.ts';
 import type { SessionContext } from '../session/state/session-context.ts';
 import { BackupOptions, requireBackups } from './backup-access.ts';
 import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
-import { warn } from './backup-statements.ts';
+import { encryptionOf, warn } from './backup-statements.ts';
 import { insideTransactionBlock } from '../session/statements/block-checks.ts';
 import { runInOwnTransaction } from '../session/statements/schema-changes.ts';
 import { ROWS_PER_OBJECT } from '../session/statements/session-editor.ts';
@@ -68,18 +68,19 @@ function* restore(
     throw insideTransactionBlock(TAG);
   const names =
     target.kind === 'tables'
-      ? (['key', 'database', 'drop_foreign_keys', 'advance_clock'] as const)
-      : (['key', 'advance_clock'] as const);
+      ? (['key', 'unencrypted', 'database', 'drop_foreign_keys', 'advance_clock'] as const)
+      : (['key', 'unencrypted', 'advance_clock'] as const);
   const options = new BackupOptions<(typeof names)[number]>(TAG, given, names);
   const { shared, signal } = ctx;
   const database =
     options.text('database') ?? must(databaseWithOid(ctx.roles, shared.catalogCache.database)).name;
+  const { key, isUnencrypted } = encryptionOf(options);
   const dropsForeignKeys = options.flag('drop_foreign_keys');
   const advancesClock = options.flag('advance_clock');
 
   const onWarning = (message: string): void => warn(ctx, mode.sink, message);
   reserve(BUFFER_BYTES);
-  const opening = { key: options.text('key'), onWarning, signal, reserve };
+  const opening = { key, refusesPlaintext: !isUnencrypted, onWarning, signal, reserve };
   const asOf = yield* backupTimestamp(ctx, job, statement, backups, opening);
   const snapshot = yield* wait(backups.open(location, { ...opening, asOf }));
   try {

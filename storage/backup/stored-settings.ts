@@ -2,7 +2,8 @@
  * Reads the key and the retention with which a location was written. They are in the manifests, so they outlive a
  * cancelled job and apply to other clusters too.
  */
-import type { KeyOptions } from '../../base/kv/backups.ts';
+import type { OpenOptions } from '../../base/kv/backups.ts';
+import { BackupError } from '../../base/kv/backups.ts';
 import type { Archive } from './archive.ts';
 import type { Chain } from './chains.ts';
 import { isUnreadable, segmentFile } from './chains.ts';
@@ -37,16 +38,21 @@ export async function storedKey(
   return { name: undefined, isUncertain: isUncertain === true };
 }
 
+interface PlaintextOptions extends Pick<OpenOptions, 'refusesPlaintext'> {
+  readonly own: OwnChains;
+  readonly onWarning: OpenOptions['onWarning'];
+}
+
 /**
- * Warns if the location already had an encrypted chain at the time of one of these unencrypted points, unless this
- * cluster wrote that point itself. Only encrypted backups are authenticated, so anyone could have added it. This is
- * not an error, because an earlier release wrote such backups whenever the key was omitted.
+ * Checks whether the location already had an encrypted chain at the time of one of these unencrypted points, unless
+ * this cluster wrote that point itself. Only encrypted backups are authenticated, so anyone could have added it. It may
+ * also be genuine, because version 4 wrote such backups whenever the key was omitted.
  */
-export async function warnOfPlaintext(
+export async function checkPlaintext(
   archive: Archive,
   chains: readonly Chain[],
   plain: readonly RestorePoint[],
-  { own, onWarning }: { readonly own: OwnChains; readonly onWarning: KeyOptions['onWarning'] },
+  { own, onWarning, refusesPlaintext }: PlaintextOptions,
 ): Promise<void> {
   const [point] = plain
     .filter(({ chain }) => !own.has(chain.name) || own.get(chain.name) !== undefined)
@@ -58,9 +64,15 @@ export async function warnOfPlaintext(
     [...own].find(([chain, name]) => name !== undefined && hasBegun(chain))?.[1] ??
     (await storedKey(archive, begun, own)).name;
   if (key === undefined) return;
-  onWarning?.(
-    `backup "${point.chain.name}" in "${archive.store.location}" is not encrypted, although an earlier one has key "${key}"; give the option "key" to refuse such backups`,
-  );
+  const message = `backup "${point.chain.name}" in "${archive.store.location}" is not encrypted, although an earlier one has key "${key}"`;
+  if (refusesPlaintext === true) {
+    throw new BackupError(
+      'not_encrypted',
+      message,
+      'Anyone who can write to the store could have added it. Choose an encrypted backup with AS OF SYSTEM TIME, or give the option "unencrypted" if you trust this one.',
+    );
+  }
+  onWarning?.(`${message}; anyone who can write to the store could have added it`);
 }
 
 /** Returns the retention that the cluster `source` has last recorded. */

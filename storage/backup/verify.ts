@@ -30,7 +30,7 @@ import { forEachAtOnce, prefetch } from './prefetch.ts';
 import type { RestorePoint } from './restore-point.ts';
 import { Snapshot, notConsecutive } from './snapshot.ts';
 import type { OwnChains } from './stored-settings.ts';
-import { warnOfPlaintext } from './stored-settings.ts';
+import { checkPlaintext } from './stored-settings.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** The location is listed again after about this many damaged files, to see whether they have expired. */
@@ -66,7 +66,7 @@ export async function verifyArchive(
   const { plain } = verifier;
   const newest = plain.at(-1);
   if (key !== undefined && newest !== undefined) throw notEncrypted(archive, key, newest.manifest);
-  await warnOfPlaintext(archive, listed, plain, { own, onWarning });
+  await checkPlaintext(archive, listed, plain, { own, onWarning });
   return verifier.result;
 }
 

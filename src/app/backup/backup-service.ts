@@ -8,7 +8,7 @@ import { manifestOf, sourceOfChain } from '../../../storage/backup/names.ts';
 import type { RestorePoint } from '../../../storage/backup/restore-point.ts';
 import { chooseRestorePoint } from '../../../storage/backup/restore-point.ts';
 import { Snapshot } from '../../../storage/backup/snapshot.ts';
-import { warnOfPlaintext } from '../../../storage/backup/stored-settings.ts';
+import { checkPlaintext } from '../../../storage/backup/stored-settings.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
 import { isSameLocation, parseBackupLocation } from '../../../base/kv/backup-location.ts';
 import type {
@@ -124,7 +124,7 @@ export class BackupService implements Backups {
   }
 
   open(location: string, options: OpenOptions): Promise<BackupSnapshot> {
-    const { asOf, key, onWarning, signal, reserve } = options;
+    const { asOf, key, onWarning, refusesPlaintext, signal, reserve } = options;
     return this.#at(location, { signal, reserve }, async (archive) => {
       const job = await this.#requests.catchUp(archive.store.location, asOf, signal);
       const source = job?.source ?? (await this.#rows.source(signal, undefined));
@@ -138,8 +138,10 @@ export class BackupService implements Backups {
       const point = chooseRestorePoint(archive, chains, asOf, source);
       const clusterVersion = this.#host.kv.clusterVersion();
       const snapshot = await Snapshot.open({ ...archive, clusterVersion }, point, key);
-      if (snapshot.full.key === undefined)
-        await warnOfPlaintext(archive, chains, [point], { own: chainKeysOf(job), onWarning });
+      if (snapshot.full.key === undefined) {
+        const own = chainKeysOf(job);
+        await checkPlaintext(archive, chains, [point], { own, onWarning, refusesPlaintext });
+      }
       const endTs = endOfHistory(chains, point, this.#host.kv.now());
       const place = { location: archive.store.location, nodeId: this.#host.kv.nodeId };
       return new OpenSnapshot(snapshot, this.#scheduler, { ...place, ts: point.ts, endTs, signal });

@@ -164,6 +164,9 @@ const RESTORE_FLAGS = {
     shownDefault: 'the newest restorable point',
   },
   key: READ_KEY_FLAG,
+  unencrypted: {
+    description: 'Accept an unencrypted backup, even if the location has an earlier encrypted one.',
+  },
   'advance-clock': {
     description:
       "Accept a backup that ends more than an hour in the future, and raise the cluster's clock to its end.",

@@ -39,8 +39,8 @@ function runRestore(
   flags: RestoreFlags,
   options: StatementOptions = {},
 ): Promise<number> {
-  const { from, 'as-of': time, key } = flags;
-  const all = { key, advance_clock: flags['advance-clock'], ...options };
+  const { from, 'as-of': time, key, unencrypted } = flags;
+  const all = { key, unencrypted, advance_clock: flags['advance-clock'], ...options };
   const sql = `RESTORE ${target} FROM ${quoteLiteral(from)}${asOfClause(time)}${withOptions(all)}`;
   return runBackupStatement(sql, flags, { kind: 'restore', location: from });
 }

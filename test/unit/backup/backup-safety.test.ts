@@ -70,17 +70,24 @@ describe('encryption', () => {
     expect(await keys()).toEqual(['k1', '', 'k1']);
   });
 
-  it('makes readers warn of a later unencrypted backup that the cluster has not written', async () => {
+  it('makes RESTORE refuse a later unencrypted backup that the cluster has not written', async () => {
     const { stores, run, column, backUp, notices } = await start();
     await run('CREATE TABLE t AS SELECT 1');
     const [earlier] = await column("BACKUP TO 'file:a'", 2);
     await backUp("key = 'k1'");
     await backUp('standalone, unencrypted');
     const other = await start(stores, { aheadMs: 1000 });
-    for (const verb of ['VERIFY BACKUP', 'SHOW BACKUP TABLES IN', 'RESTORE TABLE t AS u FROM']) {
+    for (const verb of ['VERIFY BACKUP', 'SHOW BACKUP TABLES IN']) {
       expect(await notices(`${verb} 'file:a'`)).toEqual([]);
       expect(await other.notices(`${verb} 'file:a'`)).toEqual([HAS_KEY]);
     }
+    const restore = "RESTORE TABLE t AS u FROM 'file:a'";
+    expect(await notices(restore)).toEqual([]);
+    await expect(other.run(restore)).rejects.toMatchObject(failure('22023', 'has key "k1"'));
+    await expect(other.run(`${restore} WITH (unencrypted, key = 'k1')`)).rejects.toMatchObject(
+      failure('22023', 'cannot be used together'),
+    );
+    expect(await other.notices(`${restore} WITH (unencrypted)`)).toEqual([HAS_KEY]);
     const before = `RESTORE TABLE t FROM 'file:a' AS OF SYSTEM TIME '${earlier}'`;
     expect(await other.notices(before)).toEqual([]);
   });
@@ -90,8 +97,10 @@ describe('encryption', () => {
     await backUp("key = 'k1'");
     stores.objects.clear();
     await (await start(stores, { aheadMs: 1000 })).backUp();
-    for (const verb of ['VERIFY BACKUP', 'RESTORE DATABASE postgres AS copy FROM'])
-      expect(await notices(`${verb} 'file:a'`)).toContainEqual(HAS_KEY);
+    expect(await notices("VERIFY BACKUP 'file:a'")).toContainEqual(HAS_KEY);
+    await expect(notices("RESTORE DATABASE postgres AS copy FROM 'file:a'")).rejects.toMatchObject(
+      failure('22023', 'has key "k1"'),
+    );
   });
 
   it('of a chain outlasts a standalone backup with another key', async () => {
