@@ -8,7 +8,7 @@ import type { ReserveMemory } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_MAX, addMs } from '../../base/timestamp.ts';
+import { TICKS_PER_MS, TS_MAX, addMs } from '../../base/timestamp.ts';
 import type { Archive } from './archive.ts';
 import { bufferMeter } from './archive.ts';
 import { allFiles, checkFile, sizeOfFile } from './block-reader.ts';
@@ -27,6 +27,8 @@ import {
 } from './names.ts';
 import { forEachAtOnce } from './prefetch.ts';
 
+/** The share of `keepMs` that a period without backups counts at most, unless this node ran during it. */
+const UNOBSERVED_SHARE_MAX = 1 / 10;
 /** A chain that never got a full backup is removed after this time. Until then its markers stop stale writers. */
 const ABANDONED_MS = 86_400_000;
 
@@ -35,6 +37,8 @@ export interface Retention {
   /** The chain that the caller writes. The caller must not be writing a full backup. */
   readonly current: string | undefined;
   readonly now: Timestamp;
+  /** How long this node has been running, by its monotonic clock. */
+  readonly uptimeMs: number;
   /** Every time within this period stays restorable. Undefined keeps all backups. */
   readonly keepMs: number | undefined;
   /**
@@ -74,14 +78,42 @@ export async function removeUnestablished(archive: Archive, name: string): Promi
   await removeAll(archive, `${DATA}${name}/`, (each) => parseDataName(each)?.kind === 'segment');
 }
 
+/**
+ * Returns the oldest time that must stay restorable. A cluster that starts with a date in the future cannot tell that
+ * from a long downtime, but both leave a gap between two backups. A gap before this node's start therefore counts only
+ * in part, which can delay an expiry but never hastens one.
+ */
+function cutoffOf(chains: readonly Chain[], { now, uptimeMs, keepMs }: Retention): number {
+  if (keepMs === undefined) return -1;
+  if (uptimeMs >= keepMs) return addMs(now, -keepMs);
+  const gapMax = keepMs * UNOBSERVED_SHARE_MAX * TICKS_PER_MS;
+  const startTs = addMs(now, -uptimeMs);
+  const times = chains
+    .flatMap(({ fulls, segments, newestTs }) => [
+      ...fulls.map(({ ts }) => ts),
+      ...segments.map(({ from }) => from),
+      newestTs,
+    ])
+    .filter((ts) => ts < startTs)
+    .sort((a, b) => b - a);
+  let [at, left] = [startTs, (keepMs - uptimeMs) * TICKS_PER_MS];
+  for (const ts of times) {
+    const counted = Math.min(at - ts, gapMax);
+    if (counted >= left) break;
+    [at, left] = [ts, left - counted];
+  }
+  return at - left;
+}
+
 /** Returns the time before which each chain expires. */
 async function newBases(
   archive: Archive,
   chains: readonly Chain[],
-  { current, now, keepMs }: Retention,
+  retention: Retention,
 ): Promise<Map<Chain, Timestamp>> {
+  const { current, now } = retention;
   const bases = new Map<Chain, Timestamp>();
-  const cutoff = keepMs === undefined ? -1 : addMs(now, -keepMs);
+  const cutoff = cutoffOf(chains, retention);
   const manifests = new ManifestReader(archive);
   const countFile = bufferMeter(archive, archive.sizes.fileBytes);
   const newestIntact = async (fulls: readonly ListedFull[]): Promise<Timestamp | undefined> => {

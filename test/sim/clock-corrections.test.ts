@@ -210,6 +210,22 @@ it('measures the retention and the age of backups in elapsed time', async () => 
   expect(job?.restorableAgeMs).toBeLessThan(7000);
 });
 
+it('keeps its backups if it starts with a date in the future', async () => {
+  const site = await start(1, ", keep = '5 min', full_every = '5 s'");
+  const { wall } = await site.keep(1);
+  await site.world.run(12_000);
+  for (const setByMs of [48 * HOUR_MS, 0]) {
+    await site.restart(setByMs);
+    await site.world.run(30_000);
+  }
+  expect(await site.restore(wall)).toBe('1');
+  await site.value("BACKUP TO 'file:b' WITH (continuous, full_every = '1 h')");
+  await site.world.run(300_000);
+  await site.value("BACKUP TO 'file:b'");
+  await site.world.run(5000);
+  await expect(site.restore(wall)).rejects.toThrow('does not cover');
+});
+
 it.each([1, 3])('quick restarts of %i nodes do not add up to a gap', async (size) => {
   const site = await start(size);
   const { wall } = await site.keep(1);

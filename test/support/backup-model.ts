@@ -146,6 +146,7 @@ export class BackupModel {
       source: this.source,
       current: this.target.chain,
       now: (cutoff ?? this.now) as Timestamp,
+      uptimeMs: Infinity,
       keepMs: cutoff === undefined ? undefined : 0,
       confirmWriter: () => Promise.resolve(),
     });

@@ -31,6 +31,8 @@ export function memoryBackups(
     env,
     ports: stores.ports(),
     clusterId: 'local',
+    // Tests let days pass by moving only the wall clock.
+    startedMs: -Infinity,
     memory: new JobMemory(budget),
   });
 }

@@ -1,6 +1,7 @@
 /** What the backup service needs from its node, and the helpers that all its parts use. */
 import { setMaxListeners } from 'node:events';
 import type { Archive } from '../../../storage/backup/archive.ts';
+import type { Retention } from '../../../storage/backup/retention.ts';
 import { backupSizes } from '../../../storage/backup/archive.ts';
 import type { Clock, Logger, Random, Scheduler } from '../../../base/env/env.ts';
 import type { BackupPorts } from '../../../base/env/object-store.ts';
@@ -11,7 +12,7 @@ import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { JobMemory } from './job-memory.ts';
 import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { yieldToForeground } from '../../../base/run-queue.ts';
-import { type Timestamp, addMs, minTimestamp } from '../../../base/timestamp.ts';
+import { addMs, minTimestamp } from '../../../base/timestamp.ts';
 
 export interface BackupEnv {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -25,6 +26,8 @@ export interface BackupHost {
   readonly env: BackupEnv;
   readonly ports: BackupPorts;
   readonly clusterId: string;
+  /** The monotonic time at which the node started. */
+  readonly startedMs: number;
   readonly memory: JobMemory;
   readonly scratch?: ScratchFiles | undefined;
 }
@@ -123,6 +126,10 @@ export async function cancellable<T>(signal: AbortSignal, work: () => Promise<T>
 }
 
 /** Returns the time from which retention counts back. Backups must not expire because a wall clock was set forward. */
-export function retentionNow({ kv }: BackupHost, keepMs = 0): Timestamp {
-  return minTimestamp(kv.now(), addMs(kv.clockHistory().atLeastAgo(keepMs), keepMs));
+export function retentionClock(
+  { kv, env, startedMs }: BackupHost,
+  keepMs = 0,
+): Pick<Retention, 'now' | 'uptimeMs'> {
+  const now = minTimestamp(kv.now(), addMs(kv.clockHistory().atLeastAgo(keepMs), keepMs));
+  return { now, uptimeMs: env.clock.monotonicMs() - startedMs };
 }

@@ -14,7 +14,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
-import { isStoreFull, protectionOwner, retentionNow } from './backup-host.ts';
+import { isStoreFull, protectionOwner, retentionClock } from './backup-host.ts';
 import { checkChain, withDamage } from './job-checks.ts';
 import type { Job, JobRows, JobSettings, Written } from './job-rows.ts';
 import { currentDamage, restorablePoint } from './job-rows.ts';
@@ -95,9 +95,9 @@ export class JobRequests {
     }: Pick<Retention, 'current' | 'keepMs'> & { source: string | undefined },
   ): Promise<void> {
     if (source === undefined || keepMs === undefined) throw full;
-    const now = retentionNow(this.#host, keepMs);
+    const clock = retentionClock(this.#host, keepMs);
     const hasExpired = await this.#host.memory
-      .during(archive, (each) => applyRetention(each, { source, current, now, keepMs }))
+      .during(archive, (each) => applyRetention(each, { source, current, ...clock, keepMs }))
       .catch((error: unknown) => {
         if (!(error instanceof BackupError)) throw error;
         const hint = `Expired backups could not be removed: ${error.message}. ${full.hint}`;

@@ -27,7 +27,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp, minTimestamp } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
-import { Wakeup, archiveAt, messageOf, protectionOwner, retentionNow } from './backup-host.ts';
+import { Wakeup, archiveAt, messageOf, protectionOwner, retentionClock } from './backup-host.ts';
 import type { FeedSegments } from './feed-segments.ts';
 import { scanAll } from './full-scan.ts';
 import { checkChain, withDamage } from './job-checks.ts';
@@ -294,9 +294,9 @@ export class JobRun {
     const { location, source } = this.#job;
     let retentionError: string | undefined;
     try {
-      const now = retentionNow(this.host, keepMs);
+      const clock = retentionClock(this.host, keepMs);
       const confirmWriter = (): Promise<void> => this.update((job) => job);
-      const retention = { source, current, now, keepMs, confirmWriter };
+      const retention = { source, current, ...clock, keepMs, confirmWriter };
       await this.host.memory.during(archive, (each) => applyRetention(each, retention));
     } catch (error) {
       archive.signal.throwIfAborted();

@@ -77,6 +77,7 @@ export class QuorateNode extends KvNode {
       ports.backup &&
       new BackupService({
         ...backupHost,
+        startedMs: env.clock.monotonicMs(),
         ports: ports.backup,
         memory: new JobMemory(ports.sqlBudget),
       });
