@@ -34,7 +34,7 @@ import { awaitCopy } from './start.ts';
 import { commandToReach, describePhase } from './status.ts';
 import type { UndoOptions } from './undo.ts';
 import { revoke, undo, undoAfter } from './undo.ts';
-import { allowWrites, checkWriteFence } from './write-fence.ts';
+import { allowWrites, checkLockOut, checkWriteFence } from './write-fence.ts';
 import type { PauseOptions } from './write-pause.ts';
 import { WritePause } from './write-pause.ts';
 
@@ -139,13 +139,14 @@ async function switchOver(
 async function checkReadiness(
   migration: Migration,
   found: MigrationRecord,
-  { checksums, replicatesBack }: CutOverOptions,
+  { allowsReads, checksums, replicatesBack }: CutOverOptions,
 ): Promise<MigrationRecord> {
   const link = new Link(migration, found);
   const { publisher, subscriber } = link;
   await link.reverse.remove();
   await requireUnchangedSchema(migration, publisher);
-  const findings = await checkWriteFence(publisher);
+  const ofLockOut = allowsReads ? [] : await checkLockOut(publisher);
+  const findings = [...(await checkWriteFence(publisher)), ...ofLockOut];
   if (replicatesBack) {
     await requireSameTables(migration, found.excluded);
     findings.push(...(await checkPublishing(subscriber, found.excluded)));
@@ -153,6 +154,7 @@ async function checkReadiness(
   if (hasProblem(findings)) {
     throw new MigrationError(`the cut-over has not begun.\n${formatFindings(findings)}`);
   }
+  if (ofLockOut.length > 0) migration.print(formatFindings(ofLockOut));
   await link.resume();
   await requireSubscribedTables(link, found.excluded);
   await awaitCopy(migration, link);

@@ -12,6 +12,7 @@ import {
   allowWrites,
   describeFence,
   forbidWrites,
+  isExemptFromLimit,
   isReadOnly,
   terminateAbandonedSessions,
 } from './write-fence.ts';
@@ -49,7 +50,7 @@ export async function abandon(
   const mayBeFenced = record.primary === 'Quorate' || record.phase.startsWith('switch');
   if (record.phase === 'switching') await revoke(migration, record);
   if (record.primary === 'Quorate') {
-    await forbidWrites(quorate, signal);
+    await forbidWrites(quorate, signal, { allowsReads: !(await isExemptFromLimit(quorate)) });
     // Replicated rows have not advanced the sequences. A database that was reopened may already be ahead.
     if (await isReadOnly(postgres))
       await (await SequenceCopier.between(quorate, postgres)).copy(signal);

@@ -1,15 +1,21 @@
 /**
  * Keeps a database from being written by accident. New sessions become read-only by default, and older ones are
- * terminated. A session can still override the default, as the command's own do. Replication is not affected.
+ * terminated. Some drivers override that default in every transaction, so the connection limit also becomes 0. Only
+ * superusers, such as the command's own role, can still connect. Replication is not affected.
  */
 import { quoteAlways, quoteIdentifier } from '../../../sql/parser/print/print.ts';
 import type { Finding } from './check/findings.ts';
-import { problem } from './check/findings.ts';
+import { problem, warning } from './check/findings.ts';
 import { waitUntil } from './migration.ts';
 import type { Server } from './server.ts';
 import { APPLICATION_NAME, MigrationError } from './server.ts';
 
 export const READ_ONLY_SETTING = 'default_transaction_read_only';
+/**
+ * A setting of the locked database that has its former connection limit. It is not in the migration's record, because
+ * an undo must work while Quorate is down.
+ */
+export const FORMER_LIMIT_SETTING = 'quorate_migration.connection_limit';
 
 /** How long a transaction may continue before its session is terminated. */
 const GRACE_MS = 1000;
@@ -56,11 +62,50 @@ export async function checkWriteFence(server: Server): Promise<Finding[]> {
   return findings;
 }
 
-/** Resolves when no session that was writable is left. Returns the time since which new sessions are read-only. */
-export async function forbidWrites(server: Server, signal: AbortSignal): Promise<string> {
-  await server.run(
-    `ALTER DATABASE ${quoteAlways(await server.databaseName())} SET ${READ_ONLY_SETTING} = on`,
+/** Finds what would prevent a connection limit of 0, or is exempt from it. */
+export async function checkLockOut(server: Server): Promise<Finding[]> {
+  if (!(await isExemptFromLimit(server))) {
+    return [
+      problem(
+        `the role in ${server.name}`,
+        'It is not a superuser, so the cut-over cannot lock the clients out without locking itself out.',
+        'Use a superuser. Or stop every client that writes, and cut over with --allow-reads.',
+      ),
+    ];
+  }
+  const roles = await server.values(
+    `SELECT DISTINCT usename ${OTHER_SESSIONS}
+       AND usesysid IN (SELECT oid FROM pg_roles WHERE rolsuper) ORDER BY 1`,
   );
+  return roles.map((role) =>
+    warning(
+      `role ${quoteIdentifier(role)}`,
+      `It is connected as a superuser, so the cut-over cannot lock it out of ${server.name}. ` +
+        'If it overrides the read-only default, its later writes are lost.',
+      'Stop its clients, or point them at the other database in --on-switch.',
+    ),
+  );
+}
+
+/** In Quorate, a session user without a role stands for the bootstrap superuser. */
+export async function isExemptFromLimit(server: Server): Promise<boolean> {
+  return (await server.value('SELECT rolsuper FROM pg_roles WHERE rolname = session_user')) !== 'f';
+}
+
+/** Resolves when no session that was writable is left. Returns the time since which new sessions are read-only. */
+export async function forbidWrites(
+  server: Server,
+  signal: AbortSignal,
+  { allowsReads }: { readonly allowsReads: boolean },
+): Promise<string> {
+  const changes = [`SET ${READ_ONLY_SETTING} = on`];
+  if (!allowsReads) {
+    const limit =
+      (await formerLimit(server)) ??
+      (await server.value(`SELECT datconnlimit FROM pg_database WHERE oid = ${THIS_DATABASE}`));
+    changes.push(`SET ${FORMER_LIMIT_SETTING} = '${limit}'`, 'CONNECTION LIMIT 0');
+  }
+  await alterDatabase(server, changes);
   const since = await now(server);
   await terminateSessionsBefore(server, since, signal);
   const prepared = await server.value(
@@ -108,10 +153,9 @@ export async function terminateAbandonedSessions(
 
 /** Removes the fence, if there is one. The read-only sessions are terminated, so that their clients reconnect. */
 export async function allowWrites(server: Server): Promise<void> {
-  if (!(await isReadOnly(server))) return;
-  await server.run(
-    `ALTER DATABASE ${quoteAlways(await server.databaseName())} RESET ${READ_ONLY_SETTING}`,
-  );
+  const limit = await formerLimit(server);
+  if (limit === undefined && !(await isReadOnly(server))) return;
+  await alterDatabase(server, reopening(limit));
   const since = await now(server);
   // A role that may not terminate a session must not keep the database from being used.
   await server
@@ -139,10 +183,34 @@ export function listClients(server: Server): Promise<string[]> {
 /** Says how the user can remove the fence. */
 export async function describeFence(server: Server): Promise<string> {
   const database = quoteIdentifier(await server.databaseName());
-  return (
-    `The database in ${server.name} stays read-only. To make it writable, run these statements there one by one:\n` +
-    `  SET ${READ_ONLY_SETTING} = off;\n  ALTER DATABASE ${database} RESET ${READ_ONLY_SETTING};`
+  const limit = await formerLimit(server);
+  const lockOut = limit === undefined ? '' : ' Only superusers can connect to it.';
+  return [
+    `The database in ${server.name} stays read-only.${lockOut} To make it writable, run these statements there one by one:`,
+    `  SET ${READ_ONLY_SETTING} = off;`,
+    ...reopening(limit).map((change) => `  ALTER DATABASE ${database} ${change};`),
+  ].join('\n');
+}
+
+/** Returns the clauses of ALTER DATABASE that remove the fence. */
+function reopening(limit: number | undefined): string[] {
+  const unlocking = [`CONNECTION LIMIT ${limit}`, `RESET ${FORMER_LIMIT_SETTING}`];
+  return [...(limit === undefined ? [] : unlocking), `RESET ${READ_ONLY_SETTING}`];
+}
+
+/** Applies all changes in one transaction. */
+async function alterDatabase(server: Server, changes: readonly string[]): Promise<void> {
+  const database = quoteAlways(await server.databaseName());
+  await server.run(changes.map((change) => `ALTER DATABASE ${database} ${change}`).join('; '));
+}
+
+/** Returns undefined unless a cut-over has locked the clients out. */
+async function formerLimit(server: Server): Promise<number | undefined> {
+  const limit = await server.value(
+    `SELECT split_part(setting, '=', 2)::int FROM pg_db_role_setting, unnest(setconfig) setting
+     WHERE setrole = 0 AND setdatabase = ${THIS_DATABASE} AND starts_with(setting, '${FORMER_LIMIT_SETTING}=')`,
   );
+  return limit === undefined ? undefined : Number(limit);
 }
 
 async function now(server: Server): Promise<string> {

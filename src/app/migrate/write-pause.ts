@@ -18,6 +18,8 @@ import { forbidWrites, terminateSessionsBefore } from './write-fence.ts';
 
 export interface PauseOptions {
   readonly replicatesBack: boolean;
+  /** If true, clients can still connect to the old primary, and can override its read-only default. */
+  readonly allowsReads: boolean;
   /** When the checksums are compared, relative to the pause. */
   readonly checksums: 'after' | 'during' | 'never';
   readonly timeoutMs: number;
@@ -110,7 +112,7 @@ export class WritePause {
     if (onPause !== undefined) report('the application is paused.');
 
     this.#step = `making ${publisher.name} read-only and ending its sessions`;
-    const since = await forbidWrites(publisher, signal);
+    const since = await forbidWrites(publisher, signal, this.#options);
     report(`${publisher.name} is read-only.`);
 
     this.#step = `waiting for ${subscriber.name} to apply the last changes`;

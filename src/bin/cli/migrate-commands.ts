@@ -57,6 +57,10 @@ const CUT_OVER_FLAGS = {
   'replicate-back': {
     description: 'Afterwards, replicate to the database that the application has left.',
   },
+  'allow-reads': {
+    description:
+      'Let clients still connect to the old database. A client that overrides its read-only default loses writes.',
+  },
   'on-pause': {
     value: 'command',
     description: "Shell command that pauses the application's writes.",
@@ -139,7 +143,8 @@ export const MIGRATE: CommandDefinition = {
     command({
       name: 'cutover',
       summary: 'Move the application to Quorate, with a short write pause',
-      details: 'The PostgreSQL database becomes read-only, and its sessions are terminated.',
+      details:
+        'The PostgreSQL database becomes read-only, admits only superusers, and its sessions are terminated.',
       operands: SOURCE,
       examples: [
         `migrate cutover ${URL} --replicate-back --on-pause ./pause --on-switch ./switch --on-abort ./resume`,

@@ -73,6 +73,7 @@ export function runCutOver(url: string, flags: CutOverFlags, to: ServerName): Pr
     to,
     checksums,
     replicatesBack: flags['replicate-back'],
+    allowsReads: flags['allow-reads'],
     timeoutMs: flags.timeout * 1000,
     isUndo: flags.undo,
     onPause: flags['on-pause'],

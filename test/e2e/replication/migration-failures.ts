@@ -4,11 +4,15 @@
  */
 import { beforeAll, expect, it, vi } from 'vitest';
 import { must } from '../../../base/assert.ts';
+import { WireClient } from '../../../src/app/client/wire-client.ts';
 import { Queries, Session } from '../../../src/app/migrate/server.ts';
 import { quorate, runCommandLine } from '../../support/command-line.ts';
 import type { Database, Servers } from './servers.ts';
+import { HOST } from './servers.ts';
 
 const NAME = 'failing';
+const APP = 'failing_app';
+const LIMIT = `SELECT datconnlimit FROM pg_database WHERE datname = '${NAME}'`;
 const CREATE_NOTES = 'CREATE TABLE notes (id int PRIMARY KEY)';
 const INSERT = 'INSERT INTO orders DEFAULT VALUES RETURNING id';
 const FENCE = /^ALTER DATABASE .* SET /;
@@ -27,6 +31,25 @@ function beforeQueries(...steps: [pattern: RegExp, action: () => Promise<unknown
     if (steps[0]?.[0].test(sql) === true) await steps.shift()?.[1]();
     return ROWS.call(this, sql);
   });
+}
+
+/** Writes as an ordinary role, and begins the transaction as Go's lib/pq does. Returns the SQLSTATE, or `ok`. */
+async function overrideReadOnly({ ports, name }: Database): Promise<string> {
+  let client: WireClient | undefined;
+  try {
+    client = await WireClient.connect({
+      host: HOST,
+      port: must(ports[0]),
+      user: APP,
+      database: name,
+    });
+    await client.query(`BEGIN READ WRITE; ${INSERT}; ROLLBACK`);
+    return 'ok';
+  } catch (error) {
+    return (error as { code: string }).code;
+  } finally {
+    client?.close();
+  }
 }
 
 export function testMigrationFailures(shared: () => Servers): void {
@@ -65,6 +88,8 @@ export function testMigrationFailures(shared: () => Servers): void {
     old = await shared().createDatabase('15', NAME);
     target = await shared().createDatabase('quorate', NAME);
     await old.query(`CREATE TABLE orders (id serial PRIMARY KEY); ${CREATE_NOTES}`);
+    await old.query(`CREATE ROLE ${APP} LOGIN; GRANT ALL ON orders, orders_id_seq TO ${APP};
+      ALTER DATABASE ${NAME} CONNECTION LIMIT 50`);
     await migrate(0, 'start', `--pg-dump=${shared().postgres('15').program('pg_dump')}`);
   });
 
@@ -120,6 +145,30 @@ export function testMigrationFailures(shared: () => Servers): void {
     expect(await target.value('SELECT max(id) FROM notes')).toBe('2');
   });
 
+  it('the pause locks clients out unless --allow-reads is given, and an undo restores the limit', async () => {
+    const outcomes: string[] = [];
+    const tryAndFail = async (): Promise<void> => {
+      outcomes.push(await overrideReadOnly(old));
+      throw new Error('a failure in the pause');
+    };
+    for (const flags of [[], ['--allow-reads']]) {
+      beforeQueries([/pg_prepared_xacts/, tryAndFail]);
+      expect(await migrate(1, ...CUT_OVER, ...flags)).toContain(UNDONE);
+      expect(await old.value(LIMIT)).toBe('50');
+    }
+    expect(outcomes).toEqual(['53300', 'ok']);
+    expect(await overrideReadOnly(old)).toBe('ok');
+  });
+
+  it('a role that would lock itself out needs --allow-reads', async () => {
+    await old.query(`CREATE ROLE failing_admin LOGIN REPLICATION
+      IN ROLE postgres, pg_signal_backend, pg_read_all_stats`);
+    const url = old.url({ user: 'failing_admin' });
+    const { code, stderr } = await quorate('migrate', 'cutover', url, `--url=${target.url()}`);
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/has not begun[^]*--allow-reads/)]);
+    expect(await old.value(LIMIT)).toBe('50');
+  });
+
   it('a run cannot decide a cut-over that another one has undone', async () => {
     beforeQueries([FENCE, () => overtake('cutover', '--undo')]);
     const output = await migrate(1, ...CUT_OVER);
@@ -133,6 +182,7 @@ export function testMigrationFailures(shared: () => Servers): void {
     expect(await migrate(1, ...CUT_OVER)).toContain('Another run has taken over the cut-over.');
     expect(await migrate(0, 'status')).toContain('The application belongs on Quorate');
     await expect(old.query(INSERT)).rejects.toMatchObject({ code: '25006' });
+    expect([await overrideReadOnly(old), await overrideReadOnly(target)]).toEqual(['53300', 'ok']);
   });
 
   it('status reports the clients and the writes of the former primary', async () => {
@@ -153,5 +203,7 @@ export function testMigrationFailures(shared: () => Servers): void {
     await expect(session.query(INSERT)).rejects.toThrow();
     await expect(target.query(INSERT)).rejects.toMatchObject({ code: '25006' });
     expect(Number(await old.value(INSERT))).toBeGreaterThan(id);
+    expect([await overrideReadOnly(old), await overrideReadOnly(target)]).toEqual(['ok', '53300']);
+    expect(await old.value(LIMIT)).toBe('50');
   });
 }

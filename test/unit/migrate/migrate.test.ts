@@ -204,7 +204,7 @@ describe('the cut-over', () => {
       return client;
     };
     const older = await write();
-    await forbidWrites(left, signal);
+    await forbidWrites(left, signal, { allowsReads: false });
     await expect(older.query('INSERT INTO w DEFAULT VALUES')).rejects.toThrow();
     await expect(write()).rejects.toMatchObject({ code: '25006' });
     await allowWrites(left);

@@ -31,7 +31,7 @@ import { createRecord, identifySource } from '../record.ts';
 import { listRelations, namesOf, resolveTables } from '../relations.ts';
 import type { Queries } from '../server.ts';
 import { MigrationError, StatementError } from '../server.ts';
-import { checkWriteFence } from '../write-fence.ts';
+import { checkLockOut, checkWriteFence } from '../write-fence.ts';
 import { checkServerDefaults, copyDatabaseSettings } from './database-settings.ts';
 import type { Dump } from './dump-entries.ts';
 import { parseDump } from './dump-entries.ts';
@@ -87,7 +87,9 @@ async function tryOnce(
     ...(await checkDatabase(postgres, options.skip)),
     ...(await checkServerDefaults(migration)),
     // These prevent only the cut-over, which checks them again.
-    ...(await checkWriteFence(postgres)).map((each): Finding => ({ ...each, severity: 'warning' })),
+    ...[...(await checkWriteFence(postgres)), ...(await checkLockOut(postgres))].map(
+      (each): Finding => ({ ...each, severity: 'warning' }),
+    ),
   ];
   // Taken before the dump, so that a change in between is noticed later.
   const fingerprint = await takeFingerprint(postgres);

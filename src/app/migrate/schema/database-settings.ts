@@ -4,7 +4,7 @@ import type { Finding } from '../check/findings.ts';
 import { warning } from '../check/findings.ts';
 import type { Migration } from '../migration.ts';
 import type { Queries, Server } from '../server.ts';
-import { READ_ONLY_SETTING } from '../write-fence.ts';
+import { FORMER_LIMIT_SETTING, READ_ONLY_SETTING } from '../write-fence.ts';
 import { attempt } from './load-schema.ts';
 
 /** The defaults that change the results of an application's statements. */
@@ -47,8 +47,8 @@ export async function copyDatabaseSettings(
   for (const { role, is_global: isGlobal, setting } of settings) {
     if (isGlobal === 't' && role !== '' && !createdRoles.includes(role)) continue;
     const [, name = '', value = ''] = /^([^=]*)=(.*)$/s.exec(setting) ?? [];
-    // An earlier cut-over has left this setting behind.
-    if (role === '' && name === READ_ONLY_SETTING) continue;
+    // An earlier cut-over has left these settings behind.
+    if (role === '' && [READ_ONLY_SETTING, FORMER_LIMIT_SETTING].includes(name)) continue;
     const scope = isGlobal === 't' ? '' : ` IN DATABASE ${database}`;
     const owner = role === '' ? `DATABASE ${database}` : `ROLE ${quoteAlways(role)}${scope}`;
     await copy(
