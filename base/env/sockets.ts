@@ -32,6 +32,8 @@ export interface StreamSocket {
   readonly local: string | undefined;
   /** Set by the console. Returns true while the connection runs a report's query. */
   readonly isUntracked?: () => boolean;
+  /** Set by `quorate/testing` for its own in-memory connections, and for a driver that has already logged in. */
+  readonly skipsPassword?: boolean;
   /**
    * Queues bytes for sending. Returns false if the buffer exceeds the high-water mark, and the caller should then wait
    * for `onDrain`. The bytes must not be modified until `bufferedBytes` is 0.

@@ -1,10 +1,10 @@
 /**
  * Login checks: which users may start a session, and what their password is verified against.
  *
- * A user name that matches a role logs in as that role. Any other name acts as a superuser, if the client
- * authentication rules (src/app/pgwire/login) admit it without a role. By default they do so only for connections from
- * the node's own machine, and only while no rules are configured.
+ * A user name that matches a role logs in as that role. Any other name is refused, unless the caller admits it as an
+ * alias of the bootstrap superuser. For clients, only the built-in rules do that (built-in-rules.ts).
  */
+import { must } from '../../base/assert.ts';
 import { run, type Steps } from '../../base/steps.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
@@ -103,6 +103,9 @@ export function applicantOf(
   };
   return {
     roleOid: role?.oid,
+    hasPassword: role?.password !== undefined,
+    bootstrapSuperuser: () =>
+      applicantOf({ env }, roles, must(roleWithOid(roles, BOOTSTRAP)).name, others),
     noPassword,
     isMemberOf,
     databaseNames(database) {

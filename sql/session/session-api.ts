@@ -97,7 +97,7 @@ export interface PreparedDescription {
 
 export interface SessionOptions {
   readonly user: string;
-  /** Whether `user` must be an existing role. If not, an unknown name is admitted and acts as a superuser. */
+  /** Whether `user` must be an existing role. If not, a name without a role acts as the bootstrap superuser. */
   readonly mustBeRole?: boolean | undefined;
   /** The OID of the role that the client has authenticated as. `user` must still be its name. */
   readonly admittedAs?: number | undefined;
@@ -315,6 +315,10 @@ export interface Applicant {
   readonly isSuperuser: boolean;
   /** The role that the user acts as. For a name without a role, that is the bootstrap superuser. */
   readonly roleName: string;
+  /** True if the role has a password, even one that has expired or cannot be verified. */
+  readonly hasPassword: boolean;
+  /** Returns the bootstrap superuser, as of the same version of the roles. */
+  bootstrapSuperuser(): Applicant;
   /** The reason, for the log, why no password can succeed. Undefined if the role has a usable password. */
   readonly noPassword: string | undefined;
   /** Starts a SCRAM exchange. It runs even if the user has no password, so that the client cannot detect that. */

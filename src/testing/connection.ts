@@ -90,6 +90,7 @@ export class Connection implements Link {
     this.#connection = new ClientConnection(
       (handlers) => {
         const socket = room.connect(node, {
+          skipsPassword: true,
           onData: (bytes) => {
             this.#loan?.borrower.onData(Buffer.from(bytes));
             handlers.onData(bytes);

@@ -3,6 +3,8 @@ import type { SocketHandlers, StreamSocket } from '../../base/env/sockets.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface ClientSocketHandlers {
+  /** See `StreamSocket.skipsPassword`. */
+  readonly skipsPassword: boolean;
   /** Receives bytes from the node. Returning false applies backpressure until the client calls `drained`. */
   onData(bytes: Buffer): boolean;
   /** Called when the node closes the connection or crashes. */
@@ -29,6 +31,7 @@ export class MemorySocket implements StreamSocket {
   readonly remote = '127.0.0.1:0';
   readonly local = '127.0.0.1:0';
   readonly canEncrypt = false;
+  readonly skipsPassword: boolean;
   readonly line: ClientSocket;
   readonly #host: SocketHost;
   #client: ClientSocketHandlers | undefined;
@@ -41,6 +44,7 @@ export class MemorySocket implements StreamSocket {
     const { node, timeline } = host;
     this.#host = host;
     this.#client = client;
+    this.skipsPassword = client.skipsPassword;
     this.line = {
       node,
       send: (bytes) => {

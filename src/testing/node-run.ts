@@ -2,6 +2,7 @@
  * One incarnation of a node, from start to crash: the production node running on in-memory ports. It works on a copy of
  * the given storage, so any work that continues after the crash has no visible effect.
  */
+import { osUserName } from '../../base/env/node/os-user.ts';
 import type { TransactionObserver } from '../../sql/session/node/transaction-observer.ts';
 import { Counters } from '../../base/counters.ts';
 import { nodeId } from '../../base/ids.ts';
@@ -174,6 +175,7 @@ export class NodeRun {
           return Promise.resolve({ port: 0, close: () => Promise.resolve() });
         },
       },
+      osUser: osUserName(),
       disk: this.#disk,
       engine: this.#engine,
       scratch,

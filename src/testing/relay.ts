@@ -46,7 +46,10 @@ export class Relay {
   /** Connects to a node and replays the session state. Throws if the node is down. */
   attach({ room, node }: RelayTarget): void {
     if (this.#attached !== undefined || !this.#socket.writable) return;
+    const replayed = this.trail.replayMessages();
     const line = room.connect(node, {
+      // Only a connection that has logged in is replayed, and a SCRAM exchange cannot be repeated.
+      skipsPassword: replayed.length > 0,
       onData: (bytes) => {
         const passed = this.trail.fromNode(bytes);
         return passed.length === 0 || this.#socket.write(passed);
@@ -59,7 +62,7 @@ export class Relay {
     });
     room.timeline.countSocket(1);
     this.#attached = { room, line };
-    for (const message of this.trail.replayMessages()) line.send(message);
+    for (const message of replayed) line.send(message);
   }
 
   /** If the node has closed the connection since the last call, returns a promise for the driver closing its end. */

@@ -54,7 +54,7 @@ function runningNode(): number {
 }
 
 function url(): string {
-  return `postgres://tester@127.0.0.1:${cluster.node(runningNode()).sqlPort}/postgres`;
+  return `postgres://quorate@127.0.0.1:${cluster.node(runningNode()).sqlPort}/postgres`;
 }
 
 async function quorate(...args: string[]): Promise<[code: number | null, output: string]> {

@@ -74,7 +74,7 @@ it('nodes with certificates serve clients, reload certificates, and reject a pee
   const client = await WireClient.connect({
     host: there,
     port: port + 3,
-    user: 'someone',
+    user: 'quorate',
     database: 'quorate',
   });
   await client.query('CREATE TABLE t (id integer PRIMARY KEY); INSERT INTO t VALUES (1)');

@@ -1,5 +1,6 @@
 /** Tests `quorate/coord` with real `pg` pools against in-memory clusters that run in real time. */
 import { once } from 'node:events';
+import os from 'node:os';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import pg from 'pg';
@@ -355,6 +356,7 @@ describe('transaction', () => {
       CREATE ROLE tenant; CREATE ROLE other; CREATE ROLE app LOGIN NOINHERIT IN ROLE tenant, other;
       GRANT USAGE ON SCHEMA coord TO tenant, other; GRANT ALL ON items TO PUBLIC;
       CREATE SCHEMA odd; CREATE DOMAIN odd.text AS int; CREATE VIEW odd.pg_roles AS SELECT 1 AS oid`);
+    const osUser = os.userInfo().username;
     const rename = 'ALTER ROLE tenant RENAME TO renamed; CREATE ROLE tenant';
     const states: {
       left?: string;
@@ -374,7 +376,7 @@ describe('transaction', () => {
       { fresh: 'SET search_path = odd, pg_catalog, public; SET DateStyle = German' },
       { fresh: 'SET default_transaction_read_only = on' },
       { left: 'SET ROLE tenant', after: rename },
-      { user: 'newcomer', after: 'CREATE ROLE newcomer LOGIN SUPERUSER' },
+      { user: osUser, after: `CREATE ROLE "${osUser}" LOGIN SUPERUSER` },
       { left: 'SET ROLE other', body: 'RESET ROLE; ALTER ROLE other RENAME TO another' },
     ];
     for (const [i, { left, fresh, body, after, user }] of states.entries()) {

@@ -22,7 +22,7 @@ afterAll(async () => {
 
 async function run(id: number, text: string): Promise<unknown> {
   const { host, sqlPort: port } = nodesIn(dir)[id - 1] ?? { host: '', sqlPort: 0 };
-  const client = await WireClient.connect({ host, port, user: 'tester', database: 'quorate' });
+  const client = await WireClient.connect({ host, port, user: 'quorate', database: 'quorate' });
   const [result] = await client.query(text);
   client.close();
   return result?.rows;

@@ -65,7 +65,7 @@ describe('quorate demo', () => {
 
   it('serves SQL at every node', async () => {
     for (const { id, host, sqlPort: port } of nodes()) {
-      const client = await WireClient.connect({ host, port, user: 'someone', database: 'quorate' });
+      const client = await WireClient.connect({ host, port, user: 'quorate', database: 'quorate' });
       if (id === 1) await client.query('CREATE TABLE greeting (id integer PRIMARY KEY)');
       await client.query(`INSERT INTO greeting VALUES (${id})`);
       const [count] = await client.query('SELECT count(*) FROM greeting');
@@ -78,7 +78,7 @@ describe('quorate demo', () => {
     const [node] = nodes();
     if (node === undefined) throw new Error('no nodes');
     const { host, sqlPort: port } = node;
-    const client = await WireClient.connect({ host, port, user: 'someone', database: 'quorate' });
+    const client = await WireClient.connect({ host, port, user: 'quorate', database: 'quorate' });
     const before = (await status(node))?.counters;
     for (let i = 0; i < 5; i++) await client.query('SELECT 1; SELECT 2');
     const after = (await status(node))?.counters;

@@ -141,7 +141,7 @@ it.skipIf(LACKS_PRLIMIT)(
       const isReady = async () =>
         start.output.includes(line) && (await statusOf({ host, httpPort: port + 1 }))?.isReady;
       await until(line, isReady, () => start.output);
-      const client = await WireClient.connect({ host, port, user: 'u', database: 'quorate' });
+      const client = await WireClient.connect({ host, port, user: 'quorate', database: 'quorate' });
       onTestFinished(() => client.close());
       return client;
     };

@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 function load(table: string): Command {
-  const url = `postgres://tester@127.0.0.1:${cluster.node(1).sqlPort}/quorate`;
+  const url = `postgres://quorate@127.0.0.1:${cluster.node(1).sqlPort}/quorate`;
   return new Command(['import', file, '--url', url, '--into', table]);
 }
 

@@ -44,7 +44,7 @@ async function quorate(exitCode: number, ...args: string[]): Promise<string> {
 
 async function run(id: number, text: string): Promise<unknown> {
   const { host = '', sqlPort: port = 0 } = nodesIn(dir).find((node) => node.id === id) ?? {};
-  const client = await WireClient.connect({ host, port, user: 'tester', database: 'quorate' });
+  const client = await WireClient.connect({ host, port, user: 'quorate', database: 'quorate' });
   const results = await client.query(text);
   client.close();
   return results.at(-1)?.rows;

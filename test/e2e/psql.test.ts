@@ -58,7 +58,7 @@ describe.skipIf(!hasPsql)(hasPsql ? 'psql' : 'psql: skipped, it is not installed
       const script =
         '\\conninfo\n\\timing on\nSELECT 1;\n\\echo :SERVER_VERSION_NUM\n\\q\nSELECT 2;\n';
       const { output, code } = await psql(cluster.node(id), script);
-      expect(output).toMatch(new RegExp(`"?quorate"?[\\s\\S]*tester[\\s\\S]*${sqlPort}`));
+      expect(output).toMatch(new RegExp(`"?quorate"?[\\s\\S]*quorate[\\s\\S]*${sqlPort}`));
       expect(output).toMatch(/\(1 row\)\n\nTime: [\d.]+ ms/);
       expect(output).toMatch(/^15\d{4}$/m);
       expect(output).not.toContain('2\n');

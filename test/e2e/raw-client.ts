@@ -39,7 +39,7 @@ export class RawClient {
   /** Connects and logs in. */
   static async connect(node: Address): Promise<RawClient> {
     const client = await RawClient.open(node);
-    client.send(serialize.startup({ user: 'tester', database: 'quorate' }));
+    client.send(serialize.startup({ user: 'quorate', database: 'quorate' }));
     const messages = await client.until('Z');
     const key = messages.find((message) => message.type === 'K');
     client.processId = key?.body.readInt32BE(0) ?? 0;

@@ -90,7 +90,7 @@ async function untilClusterVersion(cluster: ProcessCluster, version: number): Pr
 /** Runs a command against the SQL port of a node. */
 function commandAt(cluster: ProcessCluster, id: number, ...args: string[]): Promise<Printed> {
   const { host, sqlPort } = cluster.node(id);
-  return quorate(...args, '--url', `postgres://tester@${host}:${sqlPort}/quorate`);
+  return quorate(...args, '--url', `postgres://quorate@${host}:${sqlPort}/quorate`);
 }
 
 async function queryAt(cluster: ProcessCluster, id: number, text: string): Promise<unknown> {

@@ -612,7 +612,7 @@ it("lets a node's statements wait for S3, visibly and until they are cancelled",
   const cluster = await ProcessCluster.start({ nodes: 1, flags });
   onTestFinished(() => cluster.stop());
   const observer = await cluster.connect(1);
-  const client = new pg.Client(`postgres://tester@127.0.0.1:${cluster.first.sqlPort}/postgres`);
+  const client = new pg.Client(`postgres://quorate@127.0.0.1:${cluster.first.sqlPort}/postgres`);
   await client.on('error', () => undefined).connect();
   const { rows } = await client.query('SELECT pg_backend_pid() AS pid');
   await client.query('CREATE TABLE t AS SELECT 1 AS n');

@@ -43,7 +43,7 @@ class Start extends Command {
 }
 
 async function query(host: string, port: number, sql: string): Promise<unknown> {
-  const client = await WireClient.connect({ host, port, user: 'someone', database: 'quorate' });
+  const client = await WireClient.connect({ host, port, user: 'quorate', database: 'quorate' });
   const [result] = await client.query(sql);
   client.close();
   return result?.rows;

@@ -89,7 +89,7 @@ describe.each([
       dialer: at.cluster.dialers.dialerOf(process),
       scheduler: process.env.scheduler,
     };
-    const endpoint = { ...ports, host: 'sim2', port: 1, user: 'u', database: 'quorate' };
+    const endpoint = { ...ports, host: 'sim2', port: 1, user: 'quorate', database: 'quorate' };
     const client = await world.settle(Connection.open(endpoint, 'public'));
     await world.settle(client.query(`BEGIN; ${READ}`));
     void client.send([serialize.query('SELECT pg_sleep(0.7); COPY b FROM STDIN')]);

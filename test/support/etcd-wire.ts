@@ -99,9 +99,9 @@ export class WireServer {
     });
   }
 
-  /** Sets the rules of the etcd port. The SQL port keeps the built-in ones. */
-  useRules(text: string): void {
-    this.#rules = { ...parseHba(text), areBuiltIn: false };
+  /** Sets the rules of the etcd port. The SQL port keeps the built-in ones, to which undefined returns. */
+  useRules(text: string | undefined): void {
+    this.#rules = text === undefined ? BUILT_IN_RULES : { ...parseHba(text), areBuiltIn: false };
   }
 
   async sql(text: string): Promise<void> {

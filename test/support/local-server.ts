@@ -48,6 +48,9 @@ export interface LocalServerOptions {
   readonly databases?: readonly string[];
 }
 
+/** The name under which a local server pretends to run. */
+export const OS_USER = 'operator';
+
 export async function startLocalServer(options: LocalServerOptions = {}): Promise<LocalServer> {
   const { rules, connectionsMax = 50, clientAddress, certificates } = options;
   const { clientRules, databases } = options;
@@ -76,6 +79,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
   const server = new SqlServer(env, sessions, {
     listen: [{ host: '127.0.0.1', port: 0 }],
     connectionsMax,
+    osUser: OS_USER,
     rules: rules === undefined ? undefined : { ...parseHba(rules), areBuiltIn: false },
   });
   const sockets = clientSockets(certificates);

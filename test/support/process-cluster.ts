@@ -116,7 +116,7 @@ export class ProcessCluster {
   readonly #flags: readonly string[];
   readonly #isJoined: boolean;
   /** The login that `connect` uses for new clients. */
-  login: Login = { user: 'tester' };
+  login: Login = { user: 'quorate' };
   readonly #guard = new ProcessGuard();
   readonly #running = new Map<number, Running>();
   readonly #clients = new Set<WireClient>();

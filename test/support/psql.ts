@@ -49,13 +49,13 @@ export function psql(node: Address, input: string, options: RunOptions = {}) {
   return runProgram('psql', node, {
     ...options,
     input,
-    args: ['-X', '-h', node.host, '-U', 'tester', '-d', 'quorate', ...(options.args ?? [])],
+    args: ['-X', '-h', node.host, '-U', 'quorate', '-d', 'quorate', ...(options.args ?? [])],
   });
 }
 
 export function pgbench(node: Address, args: readonly string[]): Promise<ProgramResult> {
   return runProgram('pgbench', node, {
-    args: ['-h', node.host, '-U', 'tester', ...args, 'quorate'],
+    args: ['-h', node.host, '-U', 'quorate', ...args, 'quorate'],
   });
 }
 

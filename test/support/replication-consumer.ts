@@ -53,7 +53,7 @@ export class ReplicationConsumer {
   }
 
   login(parameters: Readonly<Record<string, string>> = {}): Promise<string[]> {
-    const usual = { user: 'u', database: 'quorate', replication: 'database' };
+    const usual = { user: 'quorate', database: 'quorate', replication: 'database' };
     return this.request(serialize.startup({ ...usual, ...parameters }));
   }
 

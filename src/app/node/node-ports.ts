@@ -31,6 +31,8 @@ export interface NodePorts {
   readonly sockets: Sockets;
   /** Authentication rules for SQL clients. Defaults to the built-in rules. */
   readonly rules?: AccessRules;
+  /** The operating system user who runs the node. The built-in rules admit that name. */
+  readonly osUser?: string | undefined;
   readonly disk: Disk;
   readonly engine: Engine;
   /** Temporary files to which large transactions spill their writes. */

@@ -87,6 +87,7 @@ export class QuorateNode extends KvNode {
       listen: listenAddressesOf(config),
       connectionsMax: config.settings.connectionsMax,
       rules: ports.rules,
+      osUser: ports.osUser,
       nodeId: config.nodeId,
       peers: { questions: this.kv.peers, ids: () => this.membership.peers },
     });

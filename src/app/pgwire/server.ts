@@ -29,6 +29,8 @@ export interface SqlServerOptions {
   readonly connectionsMax: number;
   /** Defaults to the built-in rules. */
   readonly rules?: AccessRules | undefined;
+  /** The operating system user who runs the node. The built-in rules admit that name. */
+  readonly osUser?: string | undefined;
   /** Makes process ids unique across the cluster. May be omitted if there are no other nodes. */
   readonly nodeId?: number;
   readonly peers?: ClusterPeers;
@@ -88,6 +90,7 @@ export class SqlServer {
     this.login = {
       env,
       sessions,
+      osUser: options.osUser,
       wrongTries: new LoginThrottle(env.clock),
       mistakes: new LoginThrottle(env.clock),
       rules: () => this.#rules,

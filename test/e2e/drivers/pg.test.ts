@@ -22,7 +22,7 @@ describe('the driver pg', () => {
 
   const configOf = (node: number): pg.ClientConfig => {
     const { host, sqlPort: port } = cluster.node(node);
-    return { host, port, user: 'tester', database: 'quorate' };
+    return { host, port, user: 'quorate', database: 'quorate' };
   };
 
   const connect = async (node: number, more: object = {}): Promise<pg.Client> => {

@@ -15,7 +15,7 @@ let session: WireSession;
 beforeAll(async () => {
   server = await startLocalServer();
   const { port } = server;
-  session = await connectSession({ host: '127.0.0.1', port, user: 'q', database: 'quorate' });
+  session = await connectSession({ host: '127.0.0.1', port, user: 'quorate', database: 'quorate' });
   for (const sql of [...WEBAPP.tables, ...SHOP.tables]) await session.query(sql);
 });
 

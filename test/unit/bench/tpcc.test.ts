@@ -36,7 +36,7 @@ async function one(sql: string): Promise<string> {
 beforeAll(async () => {
   server = await startLocalServer();
   const { port } = server;
-  session = await connectSession({ host: '127.0.0.1', port, user: 'q', database: 'quorate' });
+  session = await connectSession({ host: '127.0.0.1', port, user: 'quorate', database: 'quorate' });
   await tpcc(true).load(session);
 });
 
@@ -63,7 +63,7 @@ describe('TPC-C, run', () => {
     const closed = await connectSession({
       host: '127.0.0.1',
       port: server.port,
-      user: 'q',
+      user: 'quorate',
       database: 'quorate',
     });
     closed.close();

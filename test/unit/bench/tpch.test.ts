@@ -58,7 +58,7 @@ beforeAll(async () => {
     .split(/\n(?=-- )/);
   server = await startLocalServer();
   const { port } = server;
-  session = await connectSession({ host: '127.0.0.1', port, user: 'q', database: 'quorate' });
+  session = await connectSession({ host: '127.0.0.1', port, user: 'quorate', database: 'quorate' });
   await loadTpch(session, SCALE, SEED);
 });
 

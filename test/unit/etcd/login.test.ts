@@ -184,6 +184,21 @@ it('admits the user that a valid client certificate names', async () => {
   expect([await userOf(bob, token), await userOf(forged, token)]).toEqual(['ann', DENIED]);
 });
 
+it('under the built-in rules, refuses unknown names and asks for every password', async () => {
+  wire.useRules(undefined);
+  await wire.sql('CREATE ROLE bob LOGIN');
+  const userOfCertificate = async (name: string): Promise<string> => {
+    const { certificate: cert, key } = await issueForClient(authority, name, life);
+    return userOf(wire.connect({ ca, cert, key }));
+  };
+  expect(await userOf(client)).toBe('postgres');
+  const names = ['bob', 'ann', 'nobody'];
+  expect(await Promise.all(names.map(userOfCertificate))).toEqual(['bob', NO_TOKEN, DENIED]);
+  await wire.sql("ALTER ROLE postgres PASSWORD 'pw-of-postgres'");
+  expect([await userOf(client), await userOfCertificate('quorate')]).toEqual([NO_TOKEN, NO_TOKEN]);
+  expect(await userOf(client, await logIn('postgres', 'pw-of-postgres'))).toBe('postgres');
+});
+
 it('serves the JSON gateway to a TLS client that offers both protocols', async () => {
   const options = {
     ca,

@@ -17,7 +17,12 @@ let client: WireClient;
 let printed = '';
 
 const connect = (): Promise<WireClient> =>
-  WireClient.connect({ host: '127.0.0.1', port: server.port, user: 'ann', database: 'quorate' });
+  WireClient.connect({
+    host: '127.0.0.1',
+    port: server.port,
+    user: 'quorate',
+    database: 'quorate',
+  });
 
 beforeAll(async () => {
   server = await startLocalServer();

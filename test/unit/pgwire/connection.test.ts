@@ -123,7 +123,7 @@ async function settle(): Promise<void> {
 async function connect(name: string): Promise<MemSocket> {
   const socket = new MemSocket(name);
   accept(socket);
-  socket.send(serialize.startup({ user: 'q', database: 'quorate' }));
+  socket.send(serialize.startup({ user: 'quorate', database: 'quorate' }));
   await settle();
   endTurn();
   events = [];

@@ -8,7 +8,7 @@ it('reads a CopyData message larger than the input buffer limit to its end', asy
   const client = await WireClient.connect({
     host: '127.0.0.1',
     port: server.port,
-    user: 'ann',
+    user: 'quorate',
     database: 'quorate',
   });
   await client.query('CREATE TABLE t (a text)');

@@ -10,7 +10,7 @@ it.each(['$[', '(', '!(', '-', '$ ? (exists (', '$[1 to '])(
   async (opening) => {
     const server = await startLocalServer();
     onTestFinished(() => server.close());
-    const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'u' });
+    const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'quorate' });
     await client.connect();
     onTestFinished(() => client.end());
     await expect(client.query('SELECT $1::jsonpath', [opening.repeat(5000)])).rejects.toMatchObject(

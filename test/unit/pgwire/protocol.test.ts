@@ -206,7 +206,7 @@ describe('the protocol', () => {
 
   it('negotiates a newer minor version and unknown options', async () => {
     const other = await RawClient.open({ host: '127.0.0.1', sqlPort: server.port });
-    const body = Buffer.from('\0\x03\0\x02user\0u\0_pq_.wish\0on\0database\0\0\0', 'latin1');
+    const body = Buffer.from('\0\x03\0\x02user\0quorate\0_pq_.wish\0on\0database\0\0\0', 'latin1');
     const length = Buffer.alloc(4);
     length.writeInt32BE(body.length + 4);
     other.send(length, body);

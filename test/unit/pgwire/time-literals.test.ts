@@ -9,7 +9,7 @@ it.each(['', 'named'])(
     const server = await startLocalServer();
     onTestFinished(() => server.close());
     const connect = async () => {
-      const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'u' });
+      const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'quorate' });
       await client.connect();
       onTestFinished(() => client.end());
       return client;
@@ -32,7 +32,7 @@ it.each(['', 'named'])(
 it('a transaction does not inherit the time of an earlier message', async () => {
   const server = await startLocalServer();
   onTestFinished(() => server.close());
-  const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'u' });
+  const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'quorate' });
   await client.connect();
   onTestFinished(() => client.end());
   const text = `SELECT now() >= $1 AND $2::timestamptz = now() AS later`;

@@ -9,7 +9,12 @@ let app: Client;
 let admin: Client;
 
 async function connect(): Promise<Client> {
-  const client = new Client({ host: '127.0.0.1', port: server.port, user: 'q', database: 'q' });
+  const client = new Client({
+    host: '127.0.0.1',
+    port: server.port,
+    user: 'quorate',
+    database: 'q',
+  });
   await client.connect();
   return client;
 }

@@ -1,5 +1,6 @@
 /** Tests `createCluster` through its public API: statements, forks, faults, time, drivers and invalid use. */
 import net from 'node:net';
+import os from 'node:os';
 import pg from 'pg';
 import { serialize } from 'pg-protocol';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -337,6 +338,25 @@ describe('a driver', () => {
     await client.query('BEGIN');
     await db.reset();
     expect(await ended).toBeInstanceOf(Error);
+  });
+
+  it('needs an existing role and its password, but not again after a reset', async () => {
+    await using original = await base.fork();
+    await original.query("CREATE ROLE app LOGIN PASSWORD 'x'; ALTER ROLE postgres PASSWORD 'y'");
+    await using db = await original.fork();
+    const clientOf = (username: string, password: string): pg.Client =>
+      new pg.Client(Object.assign(new URL(db.url), { username, password }).href).on(
+        'error',
+        () => undefined,
+      );
+    expect(await failure(clientOf('gone', 'x').connect())).toMatchObject({ code: '28000' });
+    for (const user of ['app', 'quorate', os.userInfo().username])
+      expect(await failure(clientOf(user, 'z').connect())).toMatchObject({ code: '28P01' });
+    const client = clientOf('app', 'x');
+    await client.connect();
+    await db.reset();
+    expect((await client.query('SELECT current_user AS name')).rows).toEqual([{ name: 'app' }]);
+    expect(await values(db)).toEqual(['first']);
   });
 
   it('cannot connect to a crashed node, and is disconnected when the cluster closes', async () => {

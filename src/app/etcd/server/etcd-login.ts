@@ -14,6 +14,7 @@ import type { MaybePromise } from '../../../../base/maybe-promise.ts';
 import { abandon, isPromise, thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { AccessRule, AccessRules, Caller } from '../../pgwire/login/access-rules.ts';
 import { mayAdmitAnyUser, ruleFor } from '../../pgwire/login/access-rules.ts';
+import { requirementsOf } from '../../pgwire/login/built-in-rules.ts';
 import type { LoginHost } from '../../pgwire/login/client-login.ts';
 import { verifyPassword } from '../../pgwire/login/password-login.ts';
 import { noteRefusal } from '../../pgwire/login/refusals.ts';
@@ -205,8 +206,7 @@ export class EtcdLogin {
       const reason = 'the call has no token, and no rule admits the client without a password';
       throw this.#refuse(client, undefined, reason, 'noToken');
     }
-    const mustBeRole = !(found.rule.method === 'trust' && this.#host.rules().areBuiltIn);
-    const roleOid = this.#requireLogin(client, found.user, mustBeRole, 'denied');
+    const roleOid = this.#requireLogin(client, found.user, !found.isAlias, 'denied');
     return this.#grantFor(roleOid, Infinity, undefined);
   }
 
@@ -229,13 +229,17 @@ export class EtcdLogin {
   }
 
   /** Returns the user that the client's certificate names, or else the default user, if that user needs no password. */
-  #userWithoutPassword(client: Client): { user: string; rule: AccessRule } | undefined {
+  #userWithoutPassword(client: Client): { user: string; isAlias: boolean } | undefined {
     const certificate = client.encryption?.client;
     const named = certificate?.problem === undefined ? certificate?.name : undefined;
     for (const user of named === undefined ? [DEFAULT_USER] : [named, DEFAULT_USER]) {
       const rule = this.#ruleFor(client, user);
       if (rule?.method !== 'trust' && rule?.method !== 'cert') continue;
-      if (hasCertificateFor(rule, client, user)) return { user, rule };
+      if (!hasCertificateFor(rule, client, user)) continue;
+      const login = { user, applicant: this.#applicant(user), osUser: this.#host.osUser };
+      const { method, isAlias } = requirementsOf(this.#host.rules(), rule, login);
+      // A certificate's role that needs its password must not fall back to the default user, a superuser.
+      return method === 'scram-sha-256' ? undefined : { user, isAlias };
     }
     return undefined;
   }

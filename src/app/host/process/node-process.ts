@@ -47,6 +47,7 @@ import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { nodeRandom } from '../../../../base/env/node/node-random.ts';
 import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { TcpNetwork } from '../../../../base/env/node/peers/tcp-network.ts';
+import { osUserName } from '../../../../base/env/node/os-user.ts';
 import { pinoLogger } from '../../../../base/env/node/pino-logger.ts';
 import { heapLimitBytes, watchProcess } from '../../../../base/env/node/process-usage.ts';
 import { PasswordStretcher } from '../../../../base/env/node/stretch-password.ts';
@@ -356,6 +357,7 @@ async function openNode(
     ...withDelays(real, started.latency, faulty, watched.counters),
     sockets: clientSockets(certificates),
     rules: control.reloader.rules,
+    osUser: osUserName(),
     engine,
     scratch,
     backup: new NodeBackupPorts({ ...config.settings, backupDir }, dir),

@@ -30,7 +30,7 @@ export interface AccessRule {
 
 export interface AccessRules {
   readonly rules: readonly AccessRule[];
-  /** True for the default rules. Their `trust` rules also accept a user name that is not an existing role. */
+  /** True for the default rules. Their `trust` has another meaning than in a file (built-in-rules.ts). */
   readonly areBuiltIn: boolean;
 }
 

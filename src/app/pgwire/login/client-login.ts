@@ -25,6 +25,7 @@ import type { FrontendDecoder, SaslReader, StartupMessage } from '../frontend-de
 import { ProtocolError } from '../frontend-decoder.ts';
 import type { AccessRule, AccessRules, Caller } from './access-rules.ts';
 import { ruleFor } from './access-rules.ts';
+import { SUPERUSER_ALIAS, requirementsOf } from './built-in-rules.ts';
 import { noteRefusal } from './refusals.ts';
 import type { LoginThrottle } from './login-throttle.ts';
 import { physicalReplicationRefused } from '../../../../sql/catalog/replication/slot-errors.ts';
@@ -49,6 +50,8 @@ const NO_TLS = Uint8Array.of(0x15, 3, 1, 0, 2, 2, 40);
 export interface LoginHost {
   readonly env: Env;
   readonly sessions: SessionFactory;
+  /** The operating system user who runs the node, if it has a name. */
+  readonly osUser: string | undefined;
   readonly wrongTries: LoginThrottle;
   /** Counts rejections that did not involve a password attempt. It limits their logging, and delays no client. */
   readonly mistakes: LoginThrottle;
@@ -243,27 +246,30 @@ export class ClientLogin {
     const rule = ruleFor(rules, caller);
     if (rule === undefined || rule.method === 'reject') throw this.#refusal(caller, database, rule);
     this.#checkCertificate(user, rule);
-    const mustBeRole = !(rule.method === 'trust' && rules.areBuiltIn);
+    const required = requirementsOf(rules, rule, { user, applicant, osUser: host.osUser });
+    const { method, account, isAlias } = required;
+    if (method === 'trust' && account.roleOid === undefined) throw unknownRole(user, rules);
     const encryption = this.#encryption;
     const shown = encryption === undefined ? undefined : sessionEncryptionOf(encryption);
     const { isSuperuser } = applicant;
     const [admittedTo = database] = caller.databaseNames;
     this.#resolved = { user: applicant.roleName, database: admittedTo };
-    const identity = rule.method === 'cert' ? `CN=${user}` : user;
+    const identity = method === 'cert' ? `CN=${user}` : user;
     const admitted = {
       startup,
       user,
       database,
       admittedTo,
-      mustBeRole,
+      mustBeRole: !isAlias,
       admittedAs: applicant.roleOid,
       isSuperuser,
       isReplication,
       encryption: shown,
-      systemUser: rule.method === 'trust' ? undefined : `${rule.method}:${identity}`,
+      systemUser: method === 'trust' ? undefined : `${method}:${identity}`,
     };
-    if (rule.method !== 'scram-sha-256') return this.#ports.open(admitted);
-    this.#sasl = { admitted, applicant, exchange: undefined, isFirst: true };
+    if (method !== 'scram-sha-256' || socket.skipsPassword === true)
+      return this.#ports.open(admitted);
+    this.#sasl = { admitted, applicant: account, exchange: undefined, isFirst: true };
     this.#disconnectReason = KNOWS_NO_PASSWORD;
     const canBind = encryption?.binding !== undefined;
     this.#ports.encoder.sasl(10, canBind ? [BOUND_MECHANISM, MECHANISM] : [MECHANISM]);
@@ -370,6 +376,11 @@ export class ClientLogin {
     const refusal = { address: socket.address, user: this.#user, reason, by: 'sql' } as const;
     noteRefusal({ env: host.env, wrongTries }, refusal);
   }
+}
+
+function unknownRole(user: string, { areBuiltIn }: AccessRules): SqlError {
+  const hint = `Connect as an existing role, or as "${SUPERUSER_ALIAS}" to create one.`;
+  return fatal('28000', `role "${user}" does not exist`, { hint: areBuiltIn ? hint : undefined });
 }
 
 function sessionEncryptionOf({ version, cipher, client }: Encryption): SessionEncryption {

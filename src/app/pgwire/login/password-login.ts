@@ -77,7 +77,7 @@ export async function verifyPassword(
   if (!isRight) noteRefusal(host, { address, user, reason, by });
   const waitMs = host.wrongTries.waitMs(parseIp(address));
   if (waitMs > 0) await host.env.scheduler.sleep(waitMs);
-  // The role may have been dropped during the check. Its name would then act as a superuser for a local client.
+  // The role may have been dropped during the check. Its name may then be an alias of the bootstrap superuser.
   return isRight && (await host.sessions.applicant(user)).roleOid === applicant.roleOid;
 }
 

@@ -1,11 +1,11 @@
 /** Tests client authentication with the `pg` driver, including the errors that rejected clients get. */
 import { serialize } from 'pg-protocol';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parseIp } from '../../../../base/ip-address.ts';
 import { RawClient, fieldsOf } from '../../../e2e/raw-client.ts';
 import type { LocalServer } from '../../../support/local-server.ts';
-import { startLocalServer } from '../../../support/local-server.ts';
+import { OS_USER, startLocalServer } from '../../../support/local-server.ts';
 
 const RULES = `
 host all postgres       127.0.0.0/8 trust
@@ -156,10 +156,53 @@ describe('with authentication rules', () => {
 });
 
 describe('with the built-in rules', () => {
-  it('a local client is accepted under any user name', async () => {
+  async function serverWith(sql: string): Promise<LocalServer> {
     const server = await startLocalServer();
-    expect(await whoIs(server, { user: 'anybody' })).toBe('anybody');
-    await server.close();
+    onTestFinished(() => server.close());
+    const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'postgres' });
+    await client.connect();
+    await client.query(sql).finally(() => client.end());
+    return server;
+  }
+
+  const wrongPassword = (user: string): string =>
+    `28P01 | password authentication failed for user "${user}"`;
+
+  it('a local client needs an existing role, or one of two names of the superuser', async () => {
+    const server = await serverWith(`CREATE ROLE ann LOGIN; CREATE ROLE gone LOGIN; DROP ROLE gone;
+      CREATE ROLE former LOGIN; ALTER ROLE former RENAME TO later`);
+    for (const user of ['ann', 'postgres', 'quorate', OS_USER])
+      expect(await whoIs(server, { user })).toBe(user);
+    for (const user of ['anybody', 'gone', 'former', 'Quorate']) {
+      expect(await whoIs(server, { user })).toBe(
+        `28000 | role "${user}" does not exist | Connect as an existing role, or as "quorate" to create one.`,
+      );
+    }
+  });
+
+  it('a role with a password must give it', async () => {
+    const server = await serverWith(`CREATE ROLE ann LOGIN PASSWORD 'x';
+      CREATE ROLE old LOGIN PASSWORD 'x' VALID UNTIL '2020-01-01'`);
+    expect(await whoIs(server, { user: 'ann', password: 'x' })).toBe('ann');
+    expect(await whoIs(server, { user: 'ann', password: 'y' })).toBe(wrongPassword('ann'));
+    expect(await whoIs(server, { user: 'old', password: 'x' })).toBe(wrongPassword('old'));
+  });
+
+  it("the two names need the bootstrap superuser's password once it has one", async () => {
+    const server = await serverWith(`CREATE ROLE dba SUPERUSER; SET SESSION AUTHORIZATION dba;
+      ALTER ROLE postgres RENAME TO boss; ALTER ROLE boss PASSWORD 'x'`);
+    for (const user of ['boss', 'quorate', OS_USER]) {
+      expect(await whoIs(server, { user, password: 'x' })).toBe(user);
+      expect(await whoIs(server, { user, password: 'y' })).toBe(wrongPassword(user));
+    }
+  });
+
+  it('a role takes precedence over such a name', async () => {
+    const server = await serverWith(
+      `CREATE ROLE quorate; CREATE ROLE ${OS_USER} LOGIN PASSWORD 'x'`,
+    );
+    expect(await whoIs(server, { user: 'quorate' })).toContain('is not permitted to log in');
+    expect(await whoIs(server, { user: OS_USER, password: 'y' })).toBe(wrongPassword(OS_USER));
   });
 
   it('remote clients need TLS', async () => {
@@ -203,7 +246,8 @@ it('a superuser can view and reload the rules', async () => {
 
 it('a trust rule does not admit a nonexistent role', async () => {
   const server = await startLocalServer({ rules: 'host all all 127.0.0.1/32 trust' });
-  expect(await whoIs(server, { user: 'anybody' })).toBe('28000 | role "anybody" does not exist');
+  for (const user of ['anybody', 'quorate', OS_USER])
+    expect(await whoIs(server, { user })).toBe(`28000 | role "${user}" does not exist`);
   await server.close();
 });
 
