@@ -43,6 +43,7 @@ import type { BoundProgram, ProgramCommit, ProgramRunner } from './row-programs.
 import type { ClockHistory } from './clock-history.ts';
 import type { RequestWait } from '../waits.ts';
 import type { LargeValue } from './value-references.ts';
+import type { Revocations } from './revocations.ts';
 
 export type SchemaListener = (table: TableFence | 'in doubt' | undefined) => Promise<void>;
 
@@ -100,6 +101,7 @@ export interface KvClient {
   /** What this node has learned about the reads of statements. */
   readonly readEvidence: { copy(): LearnedReads; inherit(learned: LearnedReads): void };
   readonly shortcuts: Shortcuts;
+  readonly revocations: Revocations;
   /**
    * Returns the cluster version: no member runs an older release, or ever will. Check it before using a
    * feature that an older node would misread. It only rises, but nodes may see a rise at different times.

@@ -90,6 +90,9 @@ export class BlockedCommit extends ReadConflict {
   }
 }
 
+/** The statement was planned with rights that have been revoked (ACCESS-1). A rerun plans it again. */
+export class RevokedRights extends ReadConflict {}
+
 /**
  * An abort that no other transaction has caused: a range's leader changed or did not answer in time, or the range was
  * split, merged or moved.

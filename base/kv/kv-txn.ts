@@ -24,6 +24,7 @@ import type { DeferrableProgram } from './row-programs.ts';
 import type { ReadSelection } from './selected-reads.ts';
 import type { KvReservations, ReservingSession, StatementFacts } from './reservations.ts';
 import type { LargeValueReader } from './whole-rows.ts';
+import type { RightsCheck } from './revocations.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -358,6 +359,8 @@ export interface BeginOptions {
   readonly isInBlock?: (() => boolean) | undefined;
   /** Returns how long the commit may wait for a table lock or a reservation. 0 means no limit. */
   readonly lockTimeoutMs?: (() => number) | undefined;
+  /** Required if the transaction acts for a role whose privileges came from a cache (ACCESS-1). */
+  readonly rights?: RightsCheck | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */

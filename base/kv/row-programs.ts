@@ -34,6 +34,8 @@ export interface BoundProgram {
   readonly spans: readonly Span[];
   /** How long to wait for row locks. 0 means no limit. */
   readonly lockTimeoutMs: number;
+  /** `RightsCheck.verifiedTs` of the caller. A leader with a higher revocation mark refuses the program. */
+  readonly rightsTs?: Timestamp | undefined;
   /**
    * Runs the program, which may happen several times. Returns false if it fails or changes nothing. Errors of `txn` may
    * be passed on. A leader accepts only a run that completes without a promise.

@@ -6,6 +6,9 @@
 import { mutantState } from './mutant-state.ts';
 
 export const RULES = [
+  'ACCESS-1',
+  'ACCESS-1 commit',
+  'ACCESS-1 restart',
   'ADVISORY-1',
   'ADVISORY-1 early',
   'ADVISORY-2',

@@ -134,6 +134,7 @@ export const PROBES = [
   'reservation: a request waited',
   'reservation: an idle holder lost it',
   'reservation: the snapshot was advanced',
+  'rights: a statement was planned with revoked rights',
   'router: a guessed descriptor was redirected to a new neighbor',
   'sequence: a loan was recalled',
   'sequence: a value came from a loan',

@@ -43,6 +43,7 @@ import type { ClockCeiling } from './clock-ceiling.ts';
 import type { Hlc } from './hlc.ts';
 import type { RoundAnswer, RoundRequest } from '../protocol/bodies/clock-rounds.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { RevocationMark } from './revocation-mark.ts';
 
 export interface ClockPeers {
   sendRound(to: NodeId, request: RoundRequest): void;
@@ -118,6 +119,7 @@ export class QuorumClock {
   delegation: Delegation | undefined;
   /** Set by `delegation` while this node should gather only by rounds, which its delegate can combine. */
   isCrowded = false;
+  readonly revocations: RevocationMark;
   readonly #self: NodeId;
   readonly #env: Env;
   readonly #hlc: Hlc;
@@ -160,6 +162,7 @@ export class QuorumClock {
     assert(acceptors.members.length > 0, 'the quorum clock has no acceptors');
     this.#env = ports.env;
     this.#hlc = ports.hlc;
+    this.revocations = new RevocationMark(ports.hlc);
     this.#ceiling = ports.ceiling;
     this.#peers = ports.peers;
     this.#self = self;

@@ -90,6 +90,7 @@ import {
 import { fetchLargeValues } from './reads/large-value-reads.ts';
 import type { ValueReader } from '../../base/kv/read-filter.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { ClusterRevocations } from './cluster-revocations.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = threshold('cluster-kv-client.LATEST_ROWS', 1000, 2);
@@ -112,6 +113,7 @@ export class ClusterKvClient implements KvClient {
   readonly readEvidence: TxnServices['readEvidence'];
   readonly shortcuts: TxnServices['shortcuts'];
   readonly usesLeases: boolean;
+  readonly revocations: ClusterRevocations;
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
   readonly #records = new AdvisoryLockRecords(this);
@@ -133,6 +135,7 @@ export class ClusterKvClient implements KvClient {
     this.shortcuts = services.shortcuts;
     this.usesLeases = services.usesLeases;
     this.peers = services.questions;
+    this.revocations = new ClusterRevocations(services);
     this.#services = services;
     this.#announcer = new AdvisoryLockAnnouncer(services, this.#records);
     this.#restorer = new AdvisoryLockRestorer(services.env.scheduler);

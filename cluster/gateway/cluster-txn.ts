@@ -108,7 +108,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.options.skipsRowLocks === true) return this.#readUnlocked(keys, table, options);
     const waiting = this.#beforeLock(keys, table, options);
     if (waiting !== undefined) return waiting.then(this.lock.bind(this, keys, table, options));
-    const rows = this.#lockRows(keys, table, options);
+    const rows = this.#checkedLocks(this.#lockRows(keys, table, options));
     if (table?.largeColumns?.length === 0) return rows;
     return rows instanceof Promise ? this.#wholeRows(rows, table) : wholeRows(this, rows, table);
   }
@@ -208,7 +208,19 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
         .queueAsWriter(table.tableId, { timeoutMs: this.options.lockTimeoutMs?.() ?? 0 })
         .then(() => this.lockSkipLocked(keys, table, options));
     this.#spareLocks?.keep(keys);
-    return this.#locks.lockSkipLocked(keys, table, options);
+    return this.#checkedLocks(this.#locks.lockSkipLocked(keys, table, options));
+  }
+
+  /** A lock may move the snapshot, so the rights are checked at the timestamp that it leaves. */
+  #checkedLocks<T>(locking: MaybePromise<T>): MaybePromise<T> {
+    // Without a snapshot, the request takes one, and that includes the check.
+    if (this.snapshot.ts === undefined || this.options.rights?.verifiedTs === undefined)
+      return locking;
+    return isPromise(locking) ? this.#checkedAfter(locking) : this.checked(locking);
+  }
+
+  #checkedAfter<T>(locking: Promise<T>): Promise<T> {
+    return locking.then((result) => this.checked(result));
   }
 
   lockConstraintKeys(

@@ -12,7 +12,7 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, spanHasAll } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_ZERO } from '../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
 import type {
   BeginOptions,
   FencedKey,
@@ -50,6 +50,7 @@ import { Prefetcher } from './reads/speculative-reads.ts';
 import { type LargeValue, WITH_REFERENCES } from '../../base/kv/value-references.ts';
 import { wholeValues } from '../../base/kv/whole-rows.ts';
 import { fetchLargeValues } from './reads/large-value-reads.ts';
+import { checkedRead } from '../../base/kv/revocations.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
@@ -289,12 +290,9 @@ export abstract class ReadingTxn {
         thenMaybe(this.snapshot.read(), (ts) => {
           this.footprint.reads.addTable(table.tableId);
           for (const span of spans) this.footprint.reads.addSpan(span, filter);
-          return new DistributedScan(
-            this.services,
-            spans,
-            { program, table, ts },
-            this.cancellation,
-          );
+          const asked = { program, table, ts };
+          const scan = new DistributedScan(this.services, spans, asked, this.cancellation);
+          return { next: () => this.checked(scan.next()), close: () => scan.close() };
         }),
     };
   }
@@ -419,7 +417,7 @@ export abstract class ReadingTxn {
   #valuesOf(keys: readonly Key[], table: TableFence | undefined): MaybePromise<Values> {
     if (table === undefined) return this.#readKeys(keys, table, false);
     const known = this.footprint.rows.find(keys, table, this.snapshot.ts);
-    if (known !== undefined) return known;
+    if (known !== undefined) return this.checked(known);
     const maySaveRequests = this.snapshot.ts === undefined || !this.footprint.rows.isEmpty;
     return maySaveRequests &&
       keys.length > 1 &&
@@ -470,7 +468,7 @@ export abstract class ReadingTxn {
     snapshotTs: Timestamp,
   ): MaybePromise<Values> {
     const ts = isBroken('TXN-2') ? this.services.hlc.read() : snapshotTs;
-    const values = getKeys(this, keys, { ts, fences, isVersioned });
+    const values = this.checked(getKeys(this, keys, { ts, fences, isVersioned }));
     // A block may go on to lock the rows, and a reserved read fetches them beside its reservation.
     if (table === undefined || isVersioned || this.avoidance === PLAIN) return values;
     if (values instanceof Promise) return values.then(this.#keepRows.bind(this, keys, table, ts));
@@ -518,6 +516,11 @@ export abstract class ReadingTxn {
   /** Runs the deferred programs of a table as ordinary statements (TXN-34). */
   protected flush(table: TableFence | 'any' | undefined): MaybePromise<void> {
     return this.footprint.deferred.flush(table);
+  }
+
+  /** Returns the result of a read at the snapshot once the caller's rights allow that (ACCESS-1). */
+  protected checked<T>(read: MaybePromise<T>): MaybePromise<T> {
+    return checkedRead(this.options.rights, this.snapshot.ts ?? TS_MAX, read);
   }
 
   checkActive(): void {

@@ -91,6 +91,23 @@ export function trailing<T>({ write, read }: Field<T>): Field<T | undefined> {
   };
 }
 
+/** Like `trailing`, for a body that can end with several such fields. Each has a tag of its own, which precedes it. */
+export function tagged<T>(tag: number, { write, read }: Field<T>): Field<T | undefined> {
+  return {
+    write(out, value) {
+      if (value === undefined) return;
+      out.u8(tag);
+      write(out, value);
+    },
+    read(reader) {
+      if (reader.remaining === 0) return undefined;
+      if (reader.u8() === tag) return read(reader);
+      reader.offset--;
+      return undefined;
+    },
+  };
+}
+
 /** An unused field that keeps its position for the previous release. It is written as `value`, and ignored when it is read. */
 export function retired<const T>({ write, read }: Field<T>, value: NoInfer<T>): Field<undefined> {
   return { write: (out) => write(out, value), read: (reader) => void read(reader) };

@@ -47,6 +47,7 @@ import {
   plain,
   record,
   retired,
+  tagged,
   trailing,
   union,
 } from './fields.ts';
@@ -197,7 +198,8 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     deferred: DEFERRED,
     notAfter: optional(TS),
     skipsNotice: BOOL,
-    wholeRows: trailing(TABLE_IDS),
+    wholeRows: tagged(1, TABLE_IDS),
+    rightsTs: tagged(2, TS),
   },
   run: {
     ...COMMIT,
@@ -205,7 +207,8 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     timeoutMs: MILLISECONDS,
     program: PROGRAM,
     ticket: optional(FLOAT),
-    requiredKeys: trailing(KEYS),
+    requiredKeys: tagged(1, KEYS),
+    rightsTs: tagged(2, TS),
   },
   stage: { ...OF_ATTEMPT, part: UINT, chunk: BYTES },
   resolve: { ...OF_ATTEMPT, anchor: KEY, span: SPAN, commitTs: TS },

@@ -263,6 +263,8 @@ export interface PrepareRequest extends Routed {
   /** Allows an `EarlyReply` (TXN-32). */
   readonly acceptsEarlyReply?: boolean | undefined;
   readonly presumed?: PresumedPart | undefined;
+  /** As in `RunRequest`. Set only for a transaction without a snapshot. */
+  readonly rightsTs?: Timestamp | undefined;
 }
 
 /** What a participant must do in place of its gateway. The rows that were presumed to exist are among the `reads`. */
@@ -304,6 +306,8 @@ export interface RunRequest extends Routed {
   readonly ticket?: number | undefined;
   /** Keys of the range that must exist at the commit (ADVISORY-4). They are sent from `SAFE_DEFAULTS_VERSION` on. */
   readonly requiredKeys?: readonly Key[] | undefined;
+  /** The leader refuses the request if its revocation mark is above this timestamp (ACCESS-1). */
+  readonly rightsTs?: Timestamp | undefined;
 }
 
 /**

@@ -18,6 +18,7 @@ import { threshold } from '../../base/thresholds.ts';
 import { appended } from '../../base/short-list.ts';
 
 export const KIND_GENERATION = 8;
+export const KIND_REVOCATION_MARK = 9;
 
 /**
  * - `urgent`: many clients wait for the message. The frame leaves in this iteration.
@@ -43,6 +44,7 @@ interface FramePorts {
   /** The shortcut `shared-frames`. Without it, all frames leave at the end of each iteration. */
   readonly mayDelay: boolean;
   readonly readHlc: () => Timestamp;
+  readonly revocationMark?: (() => Timestamp) | undefined;
   readonly send: (to: NodeId, frame: Uint8Array) => void;
 }
 
@@ -50,6 +52,8 @@ export interface Frame {
   readonly to: NodeId;
   out: ByteWriter;
   sentCount: number;
+  /** The highest revocation mark that `out` contains, or 0. */
+  revocationMark: number;
   /** Undefined while the frame is empty. An urgent frame is a prompt one whose deadline has passed. */
   urgency: Exclude<Urgency, 'urgent'> | undefined;
   /** The monotonic time at which the frame must leave. Infinity until it has been left out of an iteration. */
@@ -87,6 +91,7 @@ export class OutgoingFrames {
         to,
         out: new ByteWriter(INITIAL_BYTES.value),
         sentCount: 0,
+        revocationMark: 0,
         urgency: undefined,
         deadlineMs: Infinity,
       };
@@ -95,10 +100,18 @@ export class OutgoingFrames {
     const { out } = frame;
     if (out.length === 0) {
       out.raw(BLANK_STAMP);
+      frame.revocationMark = 0;
       if (this.#generation > 0) {
         out.u8(KIND_GENERATION);
         out.varint(this.#generation);
       }
+    }
+    // ACCESS-1: the receiver gets the sender's mark before any message that was written after the mark had risen.
+    const mark = this.#ports.revocationMark?.() ?? 0;
+    if (mark > frame.revocationMark) {
+      frame.revocationMark = mark;
+      out.u8(KIND_REVOCATION_MARK);
+      out.f64(mark);
     }
     out.u8(kind);
     return frame;

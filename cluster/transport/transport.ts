@@ -35,12 +35,13 @@ import { FrameSenders } from './frame-senders.ts';
 import { FrameWindow } from './frame-window.ts';
 import { IncomingCall, IncomingCalls } from './incoming-calls.ts';
 import type { Urgency } from './outgoing-frames.ts';
-import { KIND_GENERATION, OutgoingFrames } from './outgoing-frames.ts';
+import { KIND_GENERATION, KIND_REVOCATION_MARK, OutgoingFrames } from './outgoing-frames.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
 import type { PeerCall, PeerMessage } from './peer-message.ts';
 import { Relay } from './relay.ts';
 import { must } from '../../base/assert.ts';
+import { readTs } from '../protocol/codec-parts.ts';
 
 export type TransportErrorCode =
   | 'peer_down'
@@ -93,6 +94,9 @@ export interface TransportPorts {
    * called for generation 0.
    */
   onGeneration?(generation: number): void;
+  /** Returns the revocation mark to send ahead of a message, or 0 to send none (ACCESS-1). */
+  readonly revocationMark?: () => Timestamp;
+  onRevocationMark?(mark: Timestamp): void;
 }
 
 type RaftWatcher = (to: NodeId, range: RangeId, bytes: Uint8Array) => void;
@@ -207,6 +211,7 @@ export class Transport {
       epoch,
       mayDelay: ports.mayDelayFrames ?? true,
       readHlc: () => ports.readHlc(),
+      revocationMark: ports.revocationMark,
       send: (to, frame) => {
         this.onFrameSent?.(to);
         this.#relay.send(to, frame);
@@ -513,8 +518,13 @@ export class Transport {
   }
 
   #onMessage(from: NodeId, reader: ByteReader, isNew: boolean): void {
-    this.#env.counters.netMessagesReceived++;
     const kind = reader.u8();
+    if (kind === KIND_REVOCATION_MARK) {
+      const mark = readTs(reader);
+      this.#ports.onRevocationMark?.(mark);
+      return;
+    }
+    this.#env.counters.netMessagesReceived++;
     switch (kind) {
       case KIND_GENERATION: {
         const generation = reader.varint();

@@ -1,6 +1,6 @@
 /**
  * The tables of etcd's keys, and the privileges on them, for calls outside a session. They are computed once for each
- * state of the node's catalog cache, which schema and role changes invalidate before they are acknowledged.
+ * state of the node's catalog cache, and are outdated while the node's roles are stale (ACCESS-1).
  */
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -16,6 +16,7 @@ import { KeyTables } from '../coord/keys/key-tables.ts';
 import { databaseFor, knownRoles } from '../login/login.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
 import { threshold } from '../../base/thresholds.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 
 const USERS_MAX = threshold('key-catalog.USERS_MAX', 1024, 1);
 
@@ -75,8 +76,13 @@ export class KeyCatalog {
     this.#aliases = aliases;
   }
 
+  /** The revocation mark that a current version accounts for. */
+  get verifiedTs(): Timestamp {
+    return this.#shared.nodeRoles.verifiedTs;
+  }
+
   isCurrent({ cache, generation }: KeyCatalogVersion): boolean {
-    if (cache.generation !== generation) return false;
+    if (cache.generation !== generation || this.#shared.nodeRoles.isStale) return false;
     // The state of an idle database can be evicted, and its cache then gets no invalidations.
     return this.#shared.databases.stateOf(cache.database).catalogCache === cache;
   }

@@ -92,6 +92,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
    * `dependOn` and `editRoles`.
    */
   *rolesInTxn(): Steps<RolesDescriptor> {
+    this.catalog.hasRoleStatement = true;
     yield* this.writeRoleEdits();
     return yield* this.ports.catalog.storedRoles();
   }
@@ -125,6 +126,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   /** Changes the roles descriptor without locking it. COMMIT applies `edit` again, to the newest version. */
   *editRoles(edit: RolesEdit): Steps<void> {
     const { catalog } = this.ports;
+    catalog.hasRoleStatement = true;
     const roles = yield* this.roles();
     const edited = edit(roles);
     requireStorable(this.ports.clusterVersion(), roles, edited);
@@ -151,6 +153,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *#writeLocked(roles: RolesDescriptor): Steps<void> {
     const { ports } = this;
     const { catalog, txn, lock } = ports;
+    catalog.hasRoleStatement = true;
     const version = roles.version + 1;
     const saltKey =
       roles.saltKey ?? Buffer.from(ports.randomBytes(SALT_KEY_BYTES)).toString('base64');

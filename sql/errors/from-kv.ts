@@ -7,7 +7,7 @@ import { ScratchError } from '../../base/scratch.ts';
 import type { BackupErrorCode } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
-import { BlockedCommit, KvError, LeaderChange } from '../../base/kv/kv-errors.ts';
+import { BlockedCommit, KvError, LeaderChange, RevokedRights } from '../../base/kv/kv-errors.ts';
 import { MembershipError } from '../../base/kv/membership-error.ts';
 import { RETRY_HINT, SqlError, serializationFailure } from './sql-error.ts';
 import type { SqlState } from './sqlstate.ts';
@@ -109,6 +109,12 @@ const OBSTACLES: Readonly<Record<CommitObstacle, AbortText>> = {
   },
 };
 
+const REVOKED_RIGHTS: AbortText = {
+  reason: 'a change of privileges',
+  detail: 'A role that the statement relies on has lost a privilege, a membership or an attribute.',
+  advice: 'The retry is checked against the new privileges.',
+};
+
 /** Every abort has SQLSTATE 40001, so that retry loops work. Only a concurrent write gets PostgreSQL's message. */
 function abortOf(error: KvError): SqlError {
   const text = abortTextOf(error);
@@ -122,6 +128,7 @@ function abortOf(error: KvError): SqlError {
 
 function abortTextOf(error: KvError): AbortText | undefined {
   if (error instanceof BlockedCommit) return OBSTACLES[error.obstacle];
+  if (error instanceof RevokedRights) return REVOKED_RIGHTS;
   if (!(error instanceof LeaderChange)) return undefined;
   return { reason: 'a leader change or timeout', detail: detailOf(error), advice: SEE_DOCTOR };
 }

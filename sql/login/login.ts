@@ -15,10 +15,9 @@ import {
   roleWithOid,
 } from '../catalog/roles/role-privileges.ts';
 import type { Database, Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
-import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { databaseNamed, databaseWithOid, rolesIn } from '../catalog/roles/databases.ts';
 import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../functions/system/databases.ts';
-import { newestById } from '../catalog/store/catalog-reads.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -37,26 +36,43 @@ import { microsOf } from '../exec/session-env.ts';
 /** Timeout for reading the roles. It is longer than a range takes to elect a new leader after a failure. */
 const LOOKUP_MAX_MS = 10_000;
 
-/** Returns the node's cached roles, reading them on first use. The node that changes a role invalidates the cache. */
-export function knownRoles(
-  shared: Pick<SharedState, 'catalogCache' | 'env' | 'kv'>,
-): MaybePromise<RolesDescriptor> {
-  const known = shared.catalogCache.byId(ROLES_ID);
-  return known?.kind === 'roles' ? known : run(findRoles(shared));
+type RolesSource = Pick<SharedState, 'catalogCache' | 'env' | 'nodeRoles'>;
+
+/** Returns the node's cached roles, after reading them if they are missing or stale. */
+export function knownRoles(shared: RolesSource): MaybePromise<RolesDescriptor> {
+  const { catalogCache, nodeRoles } = shared;
+  const known = catalogCache.byId(ROLES_ID);
+  if (known?.kind === 'roles' && !nodeRoles.isStale) return known;
+  return lookUp(shared, async (signal) => {
+    await (nodeRoles.refresh(signal) ?? nodeRoles.read(signal));
+    catalogCache.put(nodeRoles.newest);
+    return rolesIn(nodeRoles.newest, catalogCache.database);
+  });
 }
 
-function* findRoles({
-  kv,
-  env,
-  catalogCache,
-}: Pick<SharedState, 'catalogCache' | 'env' | 'kv'>): Steps<RolesDescriptor> {
+/** See `SessionFactory.confirmRoles`. */
+export function confirmRoles(shared: RolesSource): Promise<void> {
+  return lookUp(shared, async (signal) => {
+    try {
+      await shared.nodeRoles.confirm(signal);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      throw rolesUnavailable().with({
+        detail: 'A login needs a majority of the nodes, because the role may have changed.',
+        hint: 'Try again shortly, or connect to another node.',
+      });
+    }
+  });
+}
+
+async function lookUp<T>(
+  { env }: RolesSource,
+  read: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
   const abort = new AbortController();
   const timer = env.scheduler.after(LOOKUP_MAX_MS, () => abort.abort(rolesUnavailable()));
   try {
-    const found = yield* newestById(kv, ROLES_ID, abort.signal);
-    const roles = found?.kind === 'roles' ? found : INITIAL_ROLES;
-    catalogCache.put(roles);
-    return roles;
+    return await read(abort.signal);
   } catch (error) {
     if (abort.signal.aborted) throw rolesUnavailable();
     const failure = error instanceof KvError ? fromKv(error) : error;

@@ -19,6 +19,7 @@ import type { StatisticsCache } from '../catalog/store/statistics-cache.ts';
 import { clearProgramTriggers } from '../session/run/program-triggers.ts';
 import { clearPlans } from '../session/run/temporary-plans.ts';
 import { threshold } from '../../base/thresholds.ts';
+import type { NodeRoles } from '../catalog/store/node-roles.ts';
 
 /** Maximum number of database states kept without a session. */
 const IDLE_MAX = threshold('node-databases.IDLE_MAX', 32, 1);
@@ -32,12 +33,15 @@ export class NodeDatabases implements KnownDatabases {
   readonly #states = new Map<number, SharedState>();
   /** The newest version of the roles seen so far. */
   #roles = INITIAL_ROLES;
+  readonly #nodeRoles: NodeRoles;
 
   constructor(
     memory: CacheMemory,
+    nodeRoles: NodeRoles,
     make: (cache: CatalogCache, databases: KnownDatabases) => SharedState,
   ) {
     this.#make = make;
+    this.#nodeRoles = nodeRoles;
     this.first = this.#add(new CatalogCache(FIRST_DATABASE, memory));
   }
 
@@ -101,6 +105,7 @@ export class NodeDatabases implements KnownDatabases {
   #add(cache: CatalogCache): SharedState {
     const state = this.#make(cache, this);
     this.#states.set(cache.database, state);
+    cache.nodeRoles = this.#nodeRoles;
     cache.onRoles = (roles) => this.#onRoles(cache, roles);
     return state;
   }
@@ -123,18 +128,24 @@ export class NodeDatabases implements KnownDatabases {
   }
 
   /** Shares a new version of the roles, read through one database, with the caches of all databases. */
-  #onRoles({ database }: CatalogCache, roles: RolesDescriptor): void {
+  #onRoles(cache: CatalogCache, roles: RolesDescriptor): void {
     const before = this.#roles;
+    // A slow read can put an old version into a cache that has been cleared meanwhile.
+    if (roles.version < before.version) {
+      cache.put(before);
+      return;
+    }
     if (roles.version > before.version) {
       this.#roles = roles;
+      this.#nodeRoles.note(roles);
       this.#closeDroppedOrRenamed(before, roles);
-      for (const cache of this.caches()) cache.put(roles);
+      for (const each of this.caches()) each.put(roles);
       // No statement will look up the plans of a dropped role.
       this.first.memory.caches.statements.evictOutdated();
       this.onNewRoles(roles);
     }
     for (const session of this.first.sessions.values()) {
-      if (session.database === database) session.renewUser();
+      if (session.database === cache.database) session.renewUser();
     }
   }
 

@@ -17,7 +17,7 @@ import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from '../session/evaluation/backend-signals.ts';
 import { CoordService } from '../coord-extension/coord-service.ts';
 import { Fingerprints } from '../session/conflicts/fingerprints.ts';
-import { admit, applicantOf, databaseFor, knownRoles } from '../login/login.ts';
+import { admit, applicantOf, confirmRoles, databaseFor, knownRoles } from '../login/login.ts';
 import { NotificationQueue } from '../notifications/notification-queue.ts';
 import { initialSettings } from '../objects/role/role-settings.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
@@ -84,6 +84,7 @@ import { SUBSCRIPTION_STATEMENT } from '../replication/subscriptions/subscriptio
 import { subscribedTableRows } from '../replication/subscriptions/subscription-views.ts';
 import { SequenceBorrower } from '../sequences/sequence-borrower.ts';
 import { IdRegistry } from '../session/versions/id-registry.ts';
+import { NodeRoles } from '../catalog/store/node-roles.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -159,7 +160,11 @@ export class SqlSessionFactory implements SessionFactory {
       openReplication: (ctx) => this.#replication.open(ctx),
       subscribedTableRows,
     };
+    const nodeRoles = new NodeRoles(kv, (roles) => {
+      for (const cache of this.#databases.caches()) cache.put(roles);
+    });
     const ofNode = {
+      nodeRoles,
       coord: this.coord,
       kv,
       env,
@@ -200,7 +205,7 @@ export class SqlSessionFactory implements SessionFactory {
     };
     const work = new LongWork(env);
     const systemTables = new SystemTables(work, env.counters);
-    this.#databases = new NodeDatabases(memory.caches, (catalogCache, databases) => ({
+    this.#databases = new NodeDatabases(memory.caches, nodeRoles, (catalogCache, databases) => ({
       databases,
       catalogCache,
       plans: new PlanCache(catalogCache, pool, this.#options.plansMax),
@@ -231,7 +236,9 @@ export class SqlSessionFactory implements SessionFactory {
       this.coord.onRoles(roles);
       this.subscriptions.onRoles(roles);
     };
-    this.#invalidator = new CatalogInvalidator(kv, env.scheduler, () => this.#databases.caches());
+    this.#invalidator = new CatalogInvalidator(kv, env.scheduler, nodeRoles, () =>
+      this.#databases.caches(),
+    );
     kv.onSchemaChange((table) => this.#invalidator.invalidate(table));
     answerPeers(this.#shared);
     kv.onProgram(new ProgramServer(programHost(this.#shared), pool).run);
@@ -303,6 +310,11 @@ export class SqlSessionFactory implements SessionFactory {
     return new SqlInspector(this.#databases);
   }
 
+  confirmRoles(): Promise<void> {
+    this.#checkReady();
+    return confirmRoles(this.#shared);
+  }
+
   applicant(user: string): MaybePromise<Applicant> {
     this.#checkReady();
     const roles = knownRoles(this.#shared);
@@ -311,9 +323,10 @@ export class SqlSessionFactory implements SessionFactory {
     return roles.then((found) => applicantOf(this.#shared, found, user, databases));
   }
 
-  /** Returns an object that is replaced when a role or database changes, or undefined if the roles are not cached. */
+  /** Returns an object that is replaced when a role or database changes, or undefined if the roles must be read. */
   rolesVersion(): object | undefined {
-    return this.#shared.catalogCache.byId(ROLES_ID);
+    const { catalogCache, nodeRoles } = this.#shared;
+    return nodeRoles.isStale ? undefined : catalogCache.byId(ROLES_ID);
   }
 
   async open(options: SessionOptions): Promise<Session> {

@@ -42,6 +42,7 @@ export interface Sender {
   readonly encoder: () => ChangeEncoder;
   /** Resolves the names in the change's triggers. */
   readonly searchPath: readonly string[];
+  readonly rightsTs: Timestamp | undefined;
 }
 
 const NONE: readonly never[] = [];
@@ -58,7 +59,7 @@ export function leaderWriteOf(
     const decision = compiled.inserted(row, uniqueKeysOf(compiled.codec, row), args);
     if (!decision.mayBeValid || !fitsOneRequest(decision)) return undefined;
     const result = compiled.returning.evaluate(row, args.frame);
-    return new BoundInsert(compiled.codec.keyFence, decision, args, result);
+    return new BoundInsert(compiled.codec.keyFence, decision, args, result, sender);
   } catch (error) {
     if (error instanceof SqlError || error instanceof EvaluationWait) return undefined;
     throw error;
@@ -71,14 +72,22 @@ class BoundInsert implements LeaderWrite {
   readonly spans = NONE;
   readonly kind = 'insert';
   readonly lockTimeoutMs: number;
+  readonly rightsTs: Timestamp | undefined;
   readonly #table: TableFence;
   readonly #decision: Decision;
   readonly #args: ChangeArguments;
   readonly #result: Row;
 
-  constructor(table: TableFence, decision: Decision, args: ChangeArguments, result: Row) {
+  constructor(
+    table: TableFence,
+    decision: Decision,
+    args: ChangeArguments,
+    result: Row,
+    sender: Sender,
+  ) {
     this.keys = [...decision.writes, ...decision.present].map(({ key }) => key);
     this.lockTimeoutMs = args.lock.timeoutMs;
+    this.rightsTs = sender.rightsTs;
     this.#table = table;
     this.#decision = decision;
     this.#args = args;
@@ -104,6 +113,7 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
   readonly table: TableFence;
   readonly keys: readonly Key[];
   readonly lockTimeoutMs: number;
+  readonly rightsTs: Timestamp | undefined;
   readonly #compiled: CompiledChange;
   readonly #args: ChangeArguments;
   readonly #sender: Sender;
@@ -118,6 +128,7 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
     this.table = codec.fence;
     this.keys = unique.length > 0 ? unique : [codec.primaryKey(must(row))];
     this.lockTimeoutMs = args.lock.timeoutMs;
+    this.rightsTs = sender.rightsTs;
     this.#compiled = compiled;
     this.#args = args;
     this.#sender = sender;

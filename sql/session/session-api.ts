@@ -403,6 +403,11 @@ export interface WrittenRule {
 }
 
 export interface SessionFactory {
+  /**
+   * Makes this node's roles include every change that has been acknowledged (ACCESS-1). Every login must begin with
+   * it. Fails with 57P03 without a majority, and while the cluster is not ready.
+   */
+  confirmRoles(): Promise<void>;
   /** Looks up a user who is trying to log in. Fails with 57P03 while the cluster is not ready. */
   applicant(user: string): MaybePromise<Applicant>;
   /** Opens a session. Fails with 3D000 for an unknown database, and with 57P03 while the cluster is not ready. */

@@ -388,6 +388,7 @@ export class QuorateSession implements Session {
 
   #enter<T>(steps: Steps<T>): MaybePromise<T> {
     this.#begin();
+    this.#ctx.rights.begin();
     return runGuarded(steps, this.#guard);
   }
 

@@ -32,12 +32,14 @@ it('a login fails with 57P03 when its authorization data cannot be read in time'
   // Make every read hang until it is canceled.
   kv.begin = (options) =>
     Object.assign(begin(options), {
-      get: () =>
+      getVersions: () =>
         new Promise((_, reject) => {
           options.signal.addEventListener('abort', () =>
             reject(new KvError('cancelled', 'cancelled')),
           );
         }),
     });
+  // A new revocation mark makes the cached roles stale.
+  await world.settle(kv.revocations.publish(kv.now()));
   await expect(world.settle(setting.connect(id))).rejects.toMatchObject({ sqlState: '57P03' });
 });

@@ -18,7 +18,7 @@ import type { Key, Span } from '../../base/span.ts';
 import { fenceKey, tablePrefix } from '../../base/kv/keyspace.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_MAX, addMs, timestampOfUnixMs, unixMsOf } from '../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO, addMs, timestampOfUnixMs, unixMsOf } from '../../base/timestamp.ts';
 import type {
   KvClient,
   LatestGet,
@@ -92,6 +92,12 @@ export class LocalKv implements KvClient, LocalStore {
   readonly shortcuts = shortcutsWithout();
   readonly usesLeases = false;
   readonly peers = NO_PEERS;
+  /** There is no other node that could miss a change of the roles. */
+  readonly revocations = {
+    mark: TS_ZERO,
+    publish: () => Promise.resolve(),
+    gather: () => undefined,
+  };
   /** Local transactions neither reserve nor defer, so this stays empty. */
   readonly contention = new ContentionTracker(
     { clock: { wallMs: () => 0 }, scheduler: { defer: queueMicrotask } },

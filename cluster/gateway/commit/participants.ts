@@ -176,6 +176,7 @@ export class Participants {
       skipsNotice: false,
       ledIn: undefined,
       wholeRows: footprint.reads.wholeRows(),
+      rightsTs: undefined,
     };
     const participant = { range, prepare };
     if (this.list.length > 0) (this.#others ??= new Map()).set(range, participant);

@@ -152,6 +152,7 @@ function attemptOf(
     acceptsEarlyReply: services.commits.acceptsEarlyReply(descriptor),
     ledIn,
     requiredKeys: proofs,
+    rightsTs: services.version.current < SAFE_DEFAULTS_VERSION ? undefined : program.rightsTs,
   };
   const cancellation = cancellationOf(signal);
   return {

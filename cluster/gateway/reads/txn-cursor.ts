@@ -270,6 +270,8 @@ export class TxnCursor implements KvCursor {
     if (reply.kind !== 'rows' && reply.kind !== 'packed') {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
     }
+    const checking = this.#txn.options.rights?.afterRead(ts);
+    if (checking !== undefined) return checking.then(() => this.#take(span, reply, ts));
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     const isLong =
       reply.resume !== undefined && Math.min(this.#batchRows, this.#limit) >= BATCH_ROWS.value;

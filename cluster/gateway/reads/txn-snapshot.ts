@@ -117,7 +117,20 @@ export class TxnSnapshot {
     if (!this.#isClosed) this.#registration ??= snapshots.enter();
     if (isBroken('TXN-1')) return hlc.read();
     const opened = open === undefined ? txn.access.open() : open();
-    return thenMaybe(opened, (ts) => ts ?? txn.access.gather());
+    return thenMaybe(opened, (ts) =>
+      ts === undefined ? this.#gatherByClock() : this.#whenRightsChecked(ts),
+    );
+  }
+
+  #gatherByClock(): MaybePromise<Timestamp> {
+    const gathering = this.#txn.access.gather();
+    if (this.#txn.options.rights === undefined) return gathering;
+    return thenMaybe(gathering, (ts) => this.#whenRightsChecked(ts));
+  }
+
+  /** ACCESS-1: the gather has brought the mark of every revocation that was acknowledged before it began. */
+  #whenRightsChecked(ts: Timestamp): MaybePromise<Timestamp> {
+    return this.#txn.options.rights?.afterGather()?.then(() => ts) ?? ts;
   }
 
   /**

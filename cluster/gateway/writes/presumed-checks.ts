@@ -21,9 +21,10 @@ import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Values } from '../reads/known-rows.ts';
 import type { WriteBuffer } from './write-buffer.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 
 export type PresumingTxn = TxnContext<
-  'self' | 'clock' | 'router' | 'commits' | 'nodes' | 'parentLocks'
+  'self' | 'clock' | 'router' | 'commits' | 'nodes' | 'parentLocks' | 'version'
 > &
   Pick<KvTxn, 'lock' | 'haveRows'> & {
     readonly snapshot: SnapshotView;
@@ -137,7 +138,10 @@ export class PresumedChecks implements Presumptions, Assumptions {
         needsGather,
         ticket,
       };
-      if (clock !== undefined) prepare.readTs = clock.ts;
+      if (clock === undefined) continue;
+      prepare.readTs = clock.ts;
+      if (this.#txn.services.version.current >= SAFE_DEFAULTS_VERSION)
+        prepare.rightsTs = this.#txn.options.rights?.verifiedTs;
     }
   }
 

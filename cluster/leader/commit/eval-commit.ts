@@ -184,6 +184,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   } else if (!job.isGathered || !areReadsCovered(job, footprint, writes)) {
     return waitUntil(gatherGuarded(job, footprint, writes));
   }
+  if (mayHaveLostRights(job)) return ELSEWHERE;
   const reply = proposeCommit(job, kept, writes);
   leaveQueue(job);
   return reply;
@@ -388,6 +389,12 @@ function revalidateInMemory(
 }
 
 /* ---------- the clock ---------- */
+
+/** ACCESS-1: the gateway has not seen the result of this commit's gather, and so may have missed a revocation mark. */
+function mayHaveLostRights({ replica, asked: { rightsTs } }: CommitJob): boolean {
+  if (rightsTs === undefined || isBroken('ACCESS-1 commit')) return false;
+  return replica.host.clock.revocations.ts > rightsTs;
+}
 
 /** Returns whether every latest read of the written keys is covered by a gather (TXN-5). */
 function areReadsCovered(

@@ -266,6 +266,8 @@ function bindRelation(
     case 'sequence': {
       if (ctx.asOf !== undefined)
         throw notSupported(`AS OF SYSTEM TIME is not supported for sequence "${relation.name}"`);
+      // No scan lists the sequence, but a cached plan has checked its privileges.
+      ctx.catalog.dependOn?.(relation);
       const rel = sequenceState(ctx, relation);
       return { rel, columns: outputColumns(rel).map(plainColumn) };
     }

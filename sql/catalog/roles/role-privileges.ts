@@ -127,6 +127,12 @@ export class RolePrivileges {
     return this.#reachable.has(role);
   }
 
+  hasSameMemberships(other: RolePrivileges): boolean {
+    const isSame = (a: ReadonlySet<number>, b: ReadonlySet<number>): boolean =>
+      a.size === b.size && a.isSubsetOf(b);
+    return isSame(this.#inherited, other.#inherited) && isSame(this.#reachable, other.#reachable);
+  }
+
   isAdminOf(role: number): boolean {
     if (this.isSuperuser) return true;
     return this.#roles.members.some(

@@ -26,6 +26,7 @@ import { LruCache } from '../../../base/lru-cache.ts';
 import { usedDescriptorBytes } from './descriptor-size.ts';
 import { StatisticsCache } from './statistics-cache.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { NodeRoles } from './node-roles.ts';
 
 const RESOLUTIONS_MAX = threshold('catalog-cache.RESOLUTIONS_MAX', 20000, 1);
 const RESOLUTION_BYTES = 300;
@@ -79,6 +80,8 @@ export class CatalogCache {
   #epoch = 0;
   #overloadedNames: readonly string[] = [];
   #collation: Collation | undefined;
+  /** Tells whether the cached roles are stale. Undefined for a cache that serves only one task. */
+  nodeRoles: NodeRoles | undefined;
   /** Called when a new version of the roles descriptor is cached. */
   onRoles: (roles: RolesDescriptor) => void = () => undefined;
 

@@ -15,6 +15,7 @@ import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
 import { newestAnywhere, newestIn } from './catalog-reads.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
+import type { NodeRoles } from './node-roles.ts';
 
 interface Timer {
   cancel(): void;
@@ -33,6 +34,7 @@ const RETRY_MS = 1000;
 
 export class CatalogInvalidator {
   readonly #kv: KvClient;
+  readonly #roles: NodeRoles;
   /** Returns the caches of the databases that the node currently uses. */
   readonly #caches: () => readonly CatalogCache[];
   readonly #signal = new AbortController().signal;
@@ -41,7 +43,13 @@ export class CatalogInvalidator {
   #timer: Timer | undefined;
   #isStopped = false;
 
-  constructor(kv: KvClient, scheduler: Scheduler, caches: () => readonly CatalogCache[]) {
+  constructor(
+    kv: KvClient,
+    scheduler: Scheduler,
+    roles: NodeRoles,
+    caches: () => readonly CatalogCache[],
+  ) {
+    this.#roles = roles;
     this.#scheduler = scheduler;
     this.#kv = kv;
     this.#caches = caches;
@@ -106,14 +114,16 @@ export class CatalogInvalidator {
   }
 
   async #reload({ tableId, version }: TableFence): Promise<void> {
+    if (tableId === ROLES_ID) {
+      await this.#roles.read();
+      return;
+    }
     if (this.#caches().some((cache) => cache.byStorageId(tableId)?.version === version)) return;
     const found =
       version === 0 ? undefined : await run(newestAnywhere(this.#kv, tableId, this.#signal));
     for (const cache of this.#caches()) {
       if (found === undefined) cache.forget(tableId);
-      else if (found.database === cache.database || tableId === ROLES_ID) {
-        cache.announce(found.descriptor);
-      }
+      else if (found.database === cache.database) cache.announce(found.descriptor);
     }
   }
 

@@ -110,6 +110,8 @@ export class TxnCatalog {
   #newest: NewestCatalog | undefined;
   /** Created on first use, because most transactions change no schema. */
   #roleDependencies: RoleDependencies | undefined;
+  /** True if a statement has changed the roles, or has found that they need no change (ACCESS-1). */
+  hasRoleStatement = false;
   /** True if the transaction reads AS OF SYSTEM TIME. */
   readonly isHistorical: boolean;
   /** Caches the descriptors that were read or written within the transaction. */
@@ -156,6 +158,7 @@ export class TxnCatalog {
   /** Takes over the uncommitted changes and the view of another catalog of the same transaction. */
   continueFrom(other: TxnCatalog): void {
     this.#isAtSnapshot = other.#isAtSnapshot;
+    this.hasRoleStatement ||= other.hasRoleStatement;
     this.rollbackTo(other.mark());
   }
 
@@ -340,6 +343,8 @@ export class TxnCatalog {
 
   /** Returns the newest roles descriptor regardless of the snapshot, including this transaction's own changes. */
   *roles(): Steps<RolesDescriptor> {
+    const refreshing = this.#cache.nodeRoles?.refresh(this.#caller.signal);
+    if (refreshing !== undefined) yield* wait(refreshing);
     const known = this.uncommittedRoles ?? this.#cache.byId(ROLES_ID);
     return known?.kind === 'roles' ? known : yield* this.newest.readRoles();
   }

@@ -10,6 +10,8 @@ import type { KeyEvent } from './key-requests.ts';
 import { NO_BYTES, type KeyTables } from './key-tables.ts';
 import type { StorePorts } from './store-ports.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { tablePrefix } from '../../../base/kv/keyspace.ts';
+import { pointSpan } from '../../../base/span.ts';
 
 const BUFFER_BYTES = threshold('key-feed.BUFFER_BYTES', 16 * 2 ** 20, 1024);
 /** Limit on the buffer, as a fraction of the SQL budget. The buffer counts twice, for the encodings of its events. */
@@ -75,16 +77,30 @@ export function sizeOfChanges(changes: readonly KeyChange[]): number {
   return changes.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-export function keyFeedOf(ports: StorePorts, tables: KeyTables): SharedFeed<KeyChange> {
+/** `onSchemaChange` is called for a change of the keys' table, such as a REVOKE, before later events are delivered. */
+export function keyFeedOf(
+  ports: StorePorts,
+  tables: KeyTables,
+  onSchemaChange: () => void,
+): SharedFeed<KeyChange> {
   const { kv, memory, scheduler } = ports;
   const bufferBytes = Math.min(
     BUFFER_BYTES.value,
     Math.floor(memory.budgetBytes * BUFFER_FRACTION),
   );
+  const fence = tablePrefix(tables.keys.fence.tableId);
   const open = (after: Timestamp, signal: AbortSignal, span?: Span): ChangeSource<KeyChange> => {
-    const spans = [span ?? tables.keys.span];
+    const spans = [pointSpan(fence), span ?? tables.keys.span];
     const purpose = span === undefined ? 'etcd watches' : 'etcd watch that is catching up';
-    const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, purpose, signal });
+    const feed = kv.feed({
+      spans,
+      after,
+      wantsOld: true,
+      wantsFences: true,
+      isPrompt: true,
+      purpose,
+      signal,
+    });
     let position = after;
     // Watches that exist must go on, so a feed opens even if its memory cannot be charged. Their number is limited.
     const bytes = span === undefined ? 2 * bufferBytes : PRIVATE_FEED_BYTES;
@@ -99,8 +115,11 @@ export function keyFeedOf(ports: StorePorts, tables: KeyTables): SharedFeed<KeyC
         // A progress request waits until the feed has reached the revision of the store.
         const { changes, resolved } = await nextSteadily({ kv, scheduler }, feed, position);
         position = resolved;
+        if (changes.some(({ key }) => key === fence)) onSchemaChange();
         // A key that one transaction both creates and deletes has neither value.
-        const real = changes.filter(({ value, old }) => (value ?? old) !== undefined);
+        const real = changes.filter(
+          ({ key, value, old }) => key !== fence && (value ?? old) !== undefined,
+        );
         return { changes: real.map((change) => new KeyChange(tables, change)), resolved };
       },
     };

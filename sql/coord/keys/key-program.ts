@@ -49,11 +49,13 @@ export class KeyProgram implements BoundProgram {
   readonly lockTimeoutMs = LOCK_WAIT_MS;
   /** False for a call whose response is only its revision. */
   readonly hasResult: boolean;
+  readonly rightsTs: Timestamp | undefined;
   #outcome: TxnOutcome | undefined;
   readonly #tables: KeyTables;
   readonly #request: KeyTxn;
 
-  constructor(tables: KeyTables, request: KeyTxn) {
+  constructor(tables: KeyTables, request: KeyTxn, rightsTs?: Timestamp) {
+    this.rightsTs = rightsTs;
     this.keys = [tables.revisionKey];
     this.hasResult = request.isSingleCall !== true || wantsPrevious(request);
     this.#tables = tables;

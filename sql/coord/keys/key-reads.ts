@@ -14,6 +14,7 @@ import { KeyView, type ViewHost } from './key-view.ts';
 import { RangeResult, readRange } from './range-reader.ts';
 import { ResponseSize, type ResponseMemory } from './response-memory.ts';
 import type { StorePorts } from './store-ports.ts';
+import type { RightsCheck } from '../../../base/kv/revocations.ts';
 
 /** The limit on the writes of one call. It matters only for the deletion of a large range. */
 const TXN_BYTES_MAX = 256 * 2 ** 20;
@@ -66,8 +67,8 @@ export class KeyReads {
   }
 
   /** Begins a transaction, at the present or at `asOf`. The caller must end it. */
-  begin(signal = this.#ports.signal, asOf?: Timestamp): KeyView<SessionTxn> {
-    const txn = this.#ports.kv.begin({ txnMaxBytes: TXN_BYTES_MAX, signal, asOf });
+  begin(signal = this.#ports.signal, asOf?: Timestamp, rights?: RightsCheck): KeyView<SessionTxn> {
+    const txn = this.#ports.kv.begin({ txnMaxBytes: TXN_BYTES_MAX, signal, asOf, rights });
     return new KeyView(txn, this.tables, this.#viewHost, asOf !== undefined);
   }
 

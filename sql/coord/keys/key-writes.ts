@@ -21,6 +21,7 @@ import type { StorePorts } from './store-ports.ts';
 import { evaluateTxn, hasChanges, type KeyTxn, type TxnOutcome } from './txn-evaluator.ts';
 import { TxnResponder } from './txn-response.ts';
 import type { ProgramCommit } from '../../../base/kv/row-programs.ts';
+import type { RightsCheck } from '../../../base/kv/revocations.ts';
 
 const TRIES_MAX = 50;
 
@@ -34,6 +35,7 @@ interface TxnCall {
   readonly request: KeyTxn;
   readonly summary: TxnSummary;
   readonly caller: KeyCaller;
+  readonly rights: RightsCheck | undefined;
   /** The previous values in the outcome of the last evaluation. */
   readonly previous: ResponseSize;
 }
@@ -48,8 +50,13 @@ export class KeyWrites {
   }
 
   /** `summary` is the result of `checkTxn`. After any error except an ambiguous one, nothing was written. */
-  *txn(request: KeyTxn, summary: TxnSummary, caller: KeyCaller): Steps<TxnResponse> {
-    const call = { request, summary, caller, previous: new ResponseSize(caller.memory) };
+  *txn(
+    request: KeyTxn,
+    summary: TxnSummary,
+    caller: KeyCaller,
+    rights?: RightsCheck,
+  ): Steps<TxnResponse> {
+    const call = { request, summary, caller, rights, previous: new ResponseSize(caller.memory) };
     const isProgram = summary.writes && summary.fitsProgram;
     if (isProgram && summary.keepsValues)
       caller.memory?.add(memoryToSend(PROGRAM_RESULT_BYTES_MAX.value));
@@ -61,13 +68,13 @@ export class KeyWrites {
       const second = yield* this.#tryProgram(call);
       if (typeof second === 'object') return second;
     }
-    const evaluated = yield* this.#retrying(caller, (view) => this.#runLocked(view, call));
+    const evaluated = yield* this.#retrying(caller, rights, (view) => this.#runLocked(view, call));
     return yield* this.#respond(call, evaluated);
   }
 
   /** Records the revision below which reads and watches fail. Returns the current revision. */
-  compact(revision: number, caller: KeyCaller): Steps<number> {
-    return this.#retrying(caller, (view) => this.#recordCompaction(view, revision));
+  compact(revision: number, caller: KeyCaller, rights?: RightsCheck): Steps<number> {
+    return this.#retrying(caller, rights, (view) => this.#recordCompaction(view, revision));
   }
 
   *#recordCompaction(view: KeyView<SessionTxn>, revision: number): Steps<number> {
@@ -83,7 +90,7 @@ export class KeyWrites {
 
   *#tryProgram(call: TxnCall): Steps<TxnResponse | 'refused' | 'blocked'> {
     const { kv, signal } = this.#ports;
-    const program = new KeyProgram(this.#reads.tables, call.request);
+    const program = new KeyProgram(this.#reads.tables, call.request, call.rights?.verifiedTs);
     let commit: ProgramCommit | undefined;
     try {
       commit = yield* wait(kv.runAtLeader(program, signal));
@@ -109,7 +116,7 @@ export class KeyWrites {
 
   /** Returns undefined if the transaction would write. */
   *#tryAtSnapshot(call: TxnCall): Steps<TxnResponse | undefined> {
-    const view = this.#reads.begin(call.caller.signal);
+    const view = this.#reads.begin(call.caller.signal, undefined, call.rights);
     try {
       const outcome = yield* this.#evaluate(view, call);
       if (hasChanges(outcome)) return undefined;
@@ -147,9 +154,13 @@ export class KeyWrites {
     return this.#reads.noteRevision(revision);
   }
 
-  *#retrying<T>(caller: KeyCaller, work: (view: KeyView<SessionTxn>) => Steps<T>): Steps<T> {
+  *#retrying<T>(
+    caller: KeyCaller,
+    rights: RightsCheck | undefined,
+    work: (view: KeyView<SessionTxn>) => Steps<T>,
+  ): Steps<T> {
     for (let tries = 1; ; tries++) {
-      const view = this.#reads.begin(caller.signal);
+      const view = this.#reads.begin(caller.signal, undefined, rights);
       try {
         return yield* work(view);
       } catch (error) {

@@ -22,6 +22,7 @@ export function* runReplicationCommand(
 ): Steps<void> {
   const command = parseReplicationCommand(text);
   if (ctx.block?.isFailed === true) throw inFailedTransaction();
+  yield* wait(ctx.shared.nodeRoles.confirm(ctx.signal));
   requireReplicationLogin(ctx);
   switch (command.kind) {
     case 'IDENTIFY_SYSTEM':

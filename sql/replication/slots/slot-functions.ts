@@ -1,7 +1,7 @@
 /** The session's part of the SQL functions on replication slots (sql/functions/system/slot-functions.ts). */
 import { heapHasRoomFor } from '../../../base/heap-gauge.ts';
 import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import { minTimestamp, type Timestamp } from '../../../base/timestamp.ts';
 import { allocationFailure } from '../../errors/out-of-memory.ts';
 import { SqlError, invalidParameterValue, notSupported } from '../../errors/sql-error.ts';
@@ -23,11 +23,7 @@ const CHANGE_BYTES = 128;
 export function slotHooks(ctx: SessionContext, slots: SessionSlots): SlotHooks {
   const { shared } = ctx;
   const perform = <T>(action: string, work: () => Promise<T>): T =>
-    once(action, () => {
-      requireSlotUser(ctx);
-      ctx.effects.noteLasting('it used a replication slot');
-      return wait(work());
-    });
+    once(action, () => asSlotUser(ctx, work));
   return {
     currentPosition: () =>
       lsnOf(once('current position', () => wait(publishedTimestamp(shared.kv, ctx.signal)))),
@@ -50,6 +46,14 @@ export function slotHooks(ctx: SessionContext, slots: SessionSlots): SlotHooks {
     changes: (request) =>
       perform('read slot', () => slots.consume(request.name, (held) => read(ctx, held, request))),
   };
+}
+
+/** Slots are read outside the session's transaction, which would otherwise verify the roles (ACCESS-1). */
+function* asSlotUser<T>(ctx: SessionContext, work: () => Promise<T>): Steps<T> {
+  yield* wait(ctx.shared.nodeRoles.confirm(ctx.signal));
+  requireSlotUser(ctx);
+  ctx.effects.noteLasting('it used a replication slot');
+  return yield* wait(work());
 }
 
 function requireSlotUser({ roles, settings }: SessionContext): void {

@@ -13,6 +13,7 @@ import type { SessionContext } from '../../session/state/session-context.ts';
 import { insideTransactionBlock } from '../../session/statements/block-checks.ts';
 import { openDecoder, requireReplicationLogin } from './slot-access.ts';
 import type { SessionSlots } from './session-slots.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 
 export async function startReplication(
   ctx: SessionContext,
@@ -33,7 +34,8 @@ export async function startReplication(
       channel: must(sink.replicationChannel?.()),
       progress,
       store,
-      checkAccess: () => requireReplicationLogin(ctx),
+      checkAccess: () =>
+        thenMaybe(ctx.shared.nodeRoles.refresh(ctx.signal), () => requireReplicationLogin(ctx)),
       timeoutMs: durationMs(ctx.settings.show('wal_sender_timeout')),
       startedTs,
     });

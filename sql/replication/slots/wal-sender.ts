@@ -15,6 +15,7 @@ import type { ConsumerProgress, SenderReport } from './consumer-progress.ts';
 import type { ReplicationChannel, StatusUpdate } from '../../session/replication-channel.ts';
 import type { SlotProgress } from '../../catalog/replication/slot-rows.ts';
 import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
 const STORE_INTERVAL_MS = 1000;
 const TICK_MS_MIN = 10;
@@ -32,7 +33,7 @@ export interface SenderPorts {
   readonly progress: ConsumerProgress;
   readonly store: (progress: SlotProgress) => Promise<void>;
   /** Throws if the consumer's role may no longer replicate. */
-  readonly checkAccess: () => void;
+  readonly checkAccess: () => MaybePromise<void>;
   /** The setting `wal_sender_timeout`. 0 means no limit. */
   readonly timeoutMs: number;
   /** The time of the command. The stream is catching up until it has passed it. */
@@ -99,8 +100,9 @@ export class WalSender {
 
   async #send({ bytes, messages, resolved }: OutputBatch): Promise<void> {
     const { kv, channel, clock, progress } = this.#ports;
+    const checking = this.#ports.checkAccess();
+    if (checking !== undefined) await checking;
     kv.checkAdvisoryLocks();
-    this.#ports.checkAccess();
     this.signal.throwIfAborted();
     channel.setTime(clock.wallMs());
     for (const message of messages) {

@@ -38,7 +38,7 @@ const SILENT_MS = 10_000;
 /** How long a drain or a shutdown waits for the workers to end and for the claims to be released. */
 const HAND_OVER_MS = 2000;
 
-type Node = Pick<SharedState, 'catalogCache' | 'env' | 'kv'>;
+type Node = Pick<SharedState, 'catalogCache' | 'env' | 'kv' | 'nodeRoles'>;
 
 export class SubscriptionScheduler {
   /** The state of the first database. */

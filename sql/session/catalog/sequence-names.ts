@@ -15,7 +15,7 @@ import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import { fullName, plainName, relationOfText } from '../../parser/names/relation-names.ts';
 import { type KnownSequence, stateOf } from '../../sequences/sequence-numbers.ts';
 import type { SequenceNames } from '../state/sequence-state.ts';
-import type { CatalogContext } from '../state/session-context.ts';
+import type { CatalogContext, SessionContext } from '../state/session-context.ts';
 import {
   findRelation,
   isCurrentDatabase,
@@ -25,9 +25,13 @@ import {
 import { columnsByName } from '../../catalog/descriptors.ts';
 import { allColumnsOf } from '../../pg-catalog/table-parts.ts';
 import { keyName } from '../../catalog/namespaces.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+
+type SequenceContext = CatalogContext & Pick<SessionContext, 'rights'>;
 
 /** Returns the sequence lookups for `nextval` and related functions, which take SQL identifiers in a string. */
-export function sequenceNames(ctx: CatalogContext): SequenceNames {
+export function sequenceNames(ctx: SequenceContext): SequenceNames {
   let names = SEQUENCE_NAMES.get(ctx);
   if (names === undefined) SEQUENCE_NAMES.set(ctx, (names = newSequenceNames(ctx)));
   return names;
@@ -54,7 +58,7 @@ function* ownerWithId(ctx: CatalogContext, id: number): Steps<KnownSequence['own
   );
 }
 
-function newSequenceNames(ctx: CatalogContext): SequenceNames {
+function newSequenceNames(ctx: SequenceContext): SequenceNames {
   const isCurrent = (database: string): boolean => isCurrentDatabase(ctx, database);
   return {
     *sequence(name: string): Steps<KnownSequence> {
@@ -104,6 +108,15 @@ function newSequenceNames(ctx: CatalogContext): SequenceNames {
       const { schema } = relationOfText(name);
       if (schema === undefined || privilegesOfRole(ctx.roles, oid).canUse(schema)) return;
       throw new EvaluationWait(() => throwSchemaError(ctx, schema));
+    },
+    *confirmRights({ descriptor, isOwn }): Steps<void> {
+      if (isOwn) return;
+      const { id, version } = descriptor;
+      const now = yield* withCatalog(ctx, (catalog) => catalog.newest.readById(id));
+      // That read has gathered, so the node has the mark of every earlier revocation.
+      yield* wait(ctx.rights.afterRead(TS_MAX));
+      if (now?.version !== version && !ctx.settings.config.user.isSuperuser)
+        throw new SchemaMismatch(id, now?.version ?? 0);
     },
     forget: (id) => ctx.shared.catalogCache.forget(id),
     *sequenceById(id): Steps<SequenceDescriptor | undefined> {

@@ -191,6 +191,7 @@ export class Replayer implements BlockReplayer {
     const [arrival, draws] = [time.statement, drawOrder.draws];
     const drawn: Drawn[] = [];
     const oldTs = horizonOf(block.txn).ts;
+    ctx.rights.restart();
     const ofTxn = yield* wait(block.txn.beginReplay());
     const horizonTs = renews ? horizonOf(block.txn).ts : oldTs;
     // The client must not be told about the settings that are rolled back and then set again.

@@ -35,6 +35,7 @@ import type { Features } from './features.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { SequenceBorrower } from '../../sequences/sequence-borrower.ts';
 import type { IdRegistry } from '../versions/id-registry.ts';
+import type { NodeRoles } from '../../catalog/store/node-roles.ts';
 
 /** Looks up per-database state. Implemented by `NodeDatabases`. */
 export interface KnownDatabases {
@@ -56,6 +57,7 @@ export interface SharedState {
   /** Start time of the node, in Unix milliseconds. */
   readonly startedMs: number;
   readonly catalogCache: CatalogCache;
+  readonly nodeRoles: NodeRoles;
   /** Counts of row changes committed on this node and not yet reported to the cluster. */
   readonly changes: ChangeCounts;
   readonly usage: UsageCounts;

@@ -34,7 +34,7 @@ export class HistoricalReads {
     const { txnMaxBytes } = ctx.settings.config;
     const times = clauses.map((clause) => asOfTimestamp(ctx, clause, source));
     this.all = times.map((asOf) => {
-      const reads = kv.begin({ txnMaxBytes, signal: ctx.signal, asOf });
+      const reads = kv.begin({ txnMaxBytes, signal: ctx.signal, asOf, rights: ctx.rights });
       const catalog = new TxnCatalog(reads, kv, catalogCache, ctx, true);
       return { reads, catalog, openSystemRows: () => openSystemRows(ctx, reads, catalog) };
     });

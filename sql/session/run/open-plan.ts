@@ -71,6 +71,7 @@ export function openPlan(
 
 /** Tells the statement and its transaction what the plan is about to do. */
 export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = false): void {
+  ctx.rights.notePlan(plan, isSuspending);
   const facts = ctx.statement?.facts;
   if (facts !== undefined) facts.hasEffects ||= !plan.isReadOnly || plan.calls !== 'nothing';
   if (ctx.block?.copies !== undefined) notePlanAfterCopy(ctx.block, plan);
@@ -161,6 +162,10 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     const checksOrder =
       opening.ownsDraws === true && block?.drawOrder.mayBeOutdated(block.txn) === true;
     try {
+      // ACCESS-1: functions such as nextval() ask other nodes without taking a snapshot.
+      const checking =
+        block?.txn.snapshotTs === undefined ? ctx.rights.afterRead(TS_MAX) : undefined;
+      if (checking !== undefined) yield* wait(checking);
       if (horizon !== undefined) yield* checkStatement(ctx, horizon);
       // The commit would check this too (TXN-27). A restart is cheaper, and keeps the statement's locks.
       if (checksOrder) yield* block.drawOrder.check(block);

@@ -26,6 +26,8 @@ import { bindChange, committed, frameOfCall, writeOf } from './program-runner.ts
 import { translateError } from './statement-failure.ts';
 import { ONLY_STATEMENT, countRoute, rowRouteOf } from './statement-route.ts';
 import { anyPartitionPlan, cachedPartitionPlan } from './partition-plans.ts';
+import { checkedRead } from '../../../base/kv/revocations.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
 
 /** Completes a statement whose request has been answered, or throws its error. */
 type Outcome = () => MaybePromise<ProgramResult>;
@@ -127,7 +129,10 @@ export class Pipeline {
     );
     let values: readonly (Uint8Array | undefined)[] | undefined = [];
     try {
-      if (gets.length > 0) values = yield* wait(ctx.shared.kv.latestGets(gets, ctx.signal));
+      if (gets.length > 0)
+        values = yield* wait(
+          checkedRead(ctx.rights, TS_MAX, ctx.shared.kv.latestGets(gets, ctx.signal)),
+        );
     } catch (error) {
       if (error instanceof KvError) return [];
       throw error;

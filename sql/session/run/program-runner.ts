@@ -242,8 +242,16 @@ export function writeOf(
   return leaderWriteOf(program.compiled, args, senderOf(ctx, program));
 }
 
-function senderOf({ shared, settings }: SessionContext, { encoder }: ChangeProgram): Sender {
-  return { kv: shared.kv, encoder, searchPath: settings.config.searchPath };
+function senderOf(
+  { shared, settings, rights }: SessionContext,
+  { encoder }: ChangeProgram,
+): Sender {
+  return {
+    kv: shared.kv,
+    encoder,
+    searchPath: settings.config.searchPath,
+    rightsTs: rights.verifiedTs,
+  };
 }
 
 /** Completes a change that its leader has committed. */

@@ -71,6 +71,7 @@ import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { SessionTracer } from '../stats/session-tracer.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -236,6 +237,9 @@ export class StatementLifecycle {
     if (traits.isTracked) beginTracking(ctx, job);
     try {
       const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;
+      const updating = updateRoles(ctx, traits);
+      if (updating !== undefined) yield* wait(updating);
+      ctx.rights.begin();
       let steps: Steps<unknown> | undefined = usesData
         ? beforeStatement(ctx, job.parsed, traits)
         : undefined;
@@ -448,6 +452,17 @@ export class StatementLifecycle {
     this.#evalContext.beginStatement();
     return this.#evalContext;
   }
+}
+
+/** ACCESS-1: brings the node's roles up to date, as far as the statement needs that. */
+function updateRoles(
+  { shared, signal }: SessionState,
+  { roles }: StatementTraits,
+): MaybePromise<void> {
+  if (roles === 'cached') return undefined;
+  return roles === 'confirmed'
+    ? shared.nodeRoles.confirm(signal)
+    : shared.nodeRoles.refresh(signal);
 }
 
 function literalsOf(

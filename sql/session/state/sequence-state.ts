@@ -45,6 +45,8 @@ export interface SequenceNames {
   ): void;
   /** Checks USAGE on the schema in a qualified sequence name. May throw `EvaluationWait`. */
   checkSchemaUsage(name: string): void;
+  /** Restarts the statement if its privileges on the sequence came from an outdated cache (ACCESS-1). */
+  confirmRights(sequence: KnownSequence): Steps<void>;
   /** Invalidates the cached descriptor of a sequence. */
   forget(id: number): void;
   /** Returns undefined if the sequence has been dropped. */
@@ -333,7 +335,9 @@ export class SequenceState implements SequenceHooks {
   }
 
   *#findRow(name: string): Steps<void> {
-    const { descriptor } = this.#pool(name, undefined).sequence;
+    const { sequence } = this.#pool(name, undefined);
+    const { descriptor } = sequence;
+    yield* this.#requireNames().confirmRights(sequence);
     const newest = yield* wait(
       this.#call({ descriptor }, (allocator) => allocator.read(descriptor)),
     );
@@ -398,6 +402,7 @@ export class SequenceState implements SequenceHooks {
     pool: Pool,
     { value, isCalled, action }: { value: bigint; isCalled: boolean; action: string },
   ): Steps<void> {
+    yield* this.#requireNames().confirmRights(pool.sequence);
     yield* this.#retryIfChanged(name, pool, () =>
       this.#call(pool.sequence, (allocator) => allocator.setValue(pool.sequence, value, isCalled)),
     );

@@ -53,6 +53,7 @@ import type { Turn } from '../conflicts/turns.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
 import type { CopyInputs } from '../conflicts/copy-inputs.ts';
 import type { Idleness } from '../../../base/idleness.ts';
+import type { StatementRights } from './statement-rights.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -114,6 +115,7 @@ export interface SessionContext {
    * superuser, those of the current user. Undefined if both are superusers.
    */
   readonly clientPrivileges: RolePrivileges | undefined;
+  readonly rights: StatementRights;
   allocatorOf(sequence: SequenceDescriptor): SequenceAllocator;
 
   // -- the transaction ----------------------------------------------------------------------------------------
@@ -226,6 +228,7 @@ type Transactional = 'block' | 'notifications' | 'roles' | 'clientPrivileges' | 
 type ReportsEffects = 'advisory' | 'copyInputs' | 'prepared' | 'replication' | 'lastCommitTs';
 /** These describe the running message or statement, and each run sets them up again. */
 type OfOneRun =
+  | 'rights'
   | 'time'
   | 'routines'
   | 'isInRoutine'

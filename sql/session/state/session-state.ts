@@ -4,7 +4,7 @@
  */
 import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { Cancellation, cancellationOf, untilAborted } from '../../../base/cancellation.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
 import { TransactionBlock } from '../transaction/transaction-block.ts';
@@ -79,6 +79,8 @@ import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
 import { CopyInputs } from '../conflicts/copy-inputs.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { StatementRights } from './statement-rights.ts';
+import { checkedRead } from '../../../base/kv/revocations.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -113,12 +115,15 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly recorder: StatementRecorder = new StatementRecorder(this);
   readonly copyInputs: CopyInputs = new CopyInputs(this);
   readonly effects: Effects;
+  readonly rights: StatementRights;
   readonly tracker: StatementTracker = new StatementTracker(this);
   readonly waited: WaitTime;
   tracer: SessionTracer | undefined;
   readonly kvOfPlans: Execution['kv'] = {
-    latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
-    latestScan: (...request) => this.shared.kv.latestScan(...request),
+    latestGet: (key, table, signal) =>
+      checkedRead(this.rights, TS_MAX, this.shared.kv.latestGet(key, table, signal)),
+    latestScan: (...request) =>
+      checkedRead(this.rights, TS_MAX, this.shared.kv.latestScan(...request)),
     keepVersions: () => this.shared.kv.keepVersions(),
     largeValues: (...request) => this.shared.kv.largeValues(...request),
     uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),
@@ -195,6 +200,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.effects = effects ?? new Effects(this.recorder);
     this.shared = shared;
     this.options = options;
+    this.rights = new StatementRights(this);
     this.databaseCounts = shared.usage.ofDatabase(shared.catalogCache.database);
     this.waited = { clock: shared.env.clock, ms: 0 };
     this.#roles = rolesIn(INITIAL_ROLES, shared.catalogCache.database);
@@ -418,6 +424,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         hasSavepoints: this.#hasSavepoints,
         isInBlock: this.#isInBlock,
         lockTimeoutMs: this.#lockTimeoutMs,
+        rights: this.rights,
       });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);

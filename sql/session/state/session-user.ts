@@ -29,6 +29,9 @@ export function isUserSetting(name: string): name is UserSetting {
   return USER_SETTINGS.includes(name);
 }
 
+/** No role has this OID, and unlike `NO_ROLE` it does not stand for PUBLIC. */
+const NO_PRIVILEGES = 0xffff_ffff;
+
 export class SessionUser {
   readonly #login: string;
   /** Undefined if no role had the login name. */
@@ -53,15 +56,43 @@ export class SessionUser {
     if (role === 'none') return this.session(authorization);
     const oid = this.#oids.get(`role ${role}`);
     const isLogin = oid === undefined && role === this.#login;
-    return isLogin ? this.session(role) : this.withOid(role, oid);
+    if (isLogin) return this.session(role);
+    return this.#assumed(role, oid, 'role', authorization);
   }
 
   session(authorization: string): CurrentUser {
     const oid = this.#oids.get(`session_authorization ${authorization}`);
-    if (oid !== undefined || authorization !== this.#login) return this.withOid(authorization, oid);
+    if (oid !== undefined || authorization !== this.#login)
+      return this.#assumed(authorization, oid, 'session_authorization', authorization);
+    return this.#loginUser();
+  }
+
+  #loginUser(): CurrentUser {
     return this.#loginOid === undefined
       ? { oid: BOOTSTRAP, name: this.#login, isSuperuser: true }
-      : this.withOid(authorization, this.#loginOid);
+      : this.withOid(this.#login, this.#loginOid);
+  }
+
+  /**
+   * Returns a role that the session has switched to. It has no privileges while the switch would be refused, because
+   * the switch may have been checked against roles that were already outdated (ACCESS-1).
+   */
+  #assumed(
+    name: string,
+    oid: number | undefined,
+    setting: UserSetting,
+    authorization: string,
+  ): CurrentUser {
+    const user = this.withOid(name, oid);
+    if (oid === undefined || this.#maySwitch(setting, oid, authorization)) return user;
+    return { oid: NO_PRIVILEGES, name: user.name, isSuperuser: false };
+  }
+
+  #maySwitch(setting: UserSetting, to: number, authorization: string): boolean {
+    const isRole = setting === 'role';
+    const { oid } = isRole ? this.session(authorization) : this.#loginUser();
+    const privileges = privilegesOfRole(this.#roles(), oid);
+    return isRole ? privileges.canSetRole(to) : privileges.isSuperuser || oid === to;
   }
 
   withOid(name: string, oid = 0): CurrentUser {
@@ -93,9 +124,7 @@ export class SessionUser {
       if (name === this.#login && this.#loginOid === undefined) return;
       throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, `role "${name}" does not exist`);
     }
-    const { oid } = this.session(isRole ? authorization : this.#login);
-    const privileges = privilegesOfRole(roles, oid);
-    if (isRole ? privileges.canSetRole(role.oid) : privileges.isSuperuser || oid === role.oid) {
+    if (this.#maySwitch(setting, role.oid, authorization)) {
       this.#oids.set(`${setting} ${name}`, role.oid);
       return;
     }

@@ -229,6 +229,7 @@ export function* runAlterSplit(
   job: Job,
   statement: AlterTable,
 ): Steps<string> {
+  yield* wait(ctx.shared.nodeRoles.confirm(ctx.signal));
   const table = yield* findTable(ctx, statement.table);
   requireOwner(ctx, table);
   const ordinals = ordinalsOf(table, table.primary);

@@ -129,6 +129,7 @@ function define<S>(declared: Behavior<S> & Partial<StatementTraits>): StatementK
     isTracked: all.isTracked,
     inRoutine: all.inRoutine,
     isReadOnly: all.isReadOnly,
+    roles: all.roles,
     run: all.run,
     describe: all.describe,
     apply: all.apply,
@@ -158,6 +159,10 @@ function ddl<S extends Statement>(
   });
 }
 
+const OF_CLUSTER = { roles: 'confirmed' } as const;
+/** An operator needs these statements most while the cluster is unavailable. They show no rows of tables. */
+const DIAGNOSIS = { roles: 'cached' } as const;
+
 /** Defines a statement that a feature above the session implements. */
 function ofFeature<K extends FeatureKind>(
   kind: K,
@@ -165,6 +170,7 @@ function ofFeature<K extends FeatureKind>(
 ): StatementKind<StatementsByKind[K]> {
   const behavior = ({ ctx }: Runner): FeatureStatements[K] => ctx.shared.features.statements[kind];
   return define({
+    ...OF_CLUSTER,
     ...traits,
     run: (runner, ...rest) => behavior(runner).run(runner, ...rest),
     describe: (runner, ...rest) =>
@@ -205,12 +211,13 @@ const DATABASE = define<DatabaseStatement>({
   run: ({ ctx }, statement, job, mode) => runDatabaseStatement(ctx, job, statement, mode),
 });
 const MEMBERSHIP = define<AlterNode | AlterCluster | FinalizeUpgrade>({
+  ...OF_CLUSTER,
   run: ({ ctx }, statement) => alterCluster(ctx, statement),
 });
 const ALTER_TABLE = ddl(alterTableWithDescendants, ({ objectType }) => `alter ${objectType}`);
 
 const TOP_LEVEL = { inRoutine: 'top level' } as const;
-const SETTING = { replay: 'repeated', keepsBlockFresh: true } as const;
+const SETTING = { replay: 'repeated', keepsBlockFresh: true, roles: 'cached' } as const;
 const IN_BLOCK = { ...SETTING, inRoutine: 'transaction control' } as const;
 /** With AND CHAIN, COMMIT and ROLLBACK leave a new, unused transaction block. */
 const ENDS_BLOCK = {
@@ -284,6 +291,7 @@ export const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsBy
     replay: 'repeated',
     inRoutine: 'transaction control',
     isAllowedInFailedBlock: true,
+    roles: 'cached',
     run: ({ ctx }, { name }) => rollbackToSavepoint(ctx, name),
   }),
   'set transaction': define({
@@ -485,19 +493,24 @@ export const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsBy
 
   // Nodes and ranges
   'show nodes': define({
+    ...DIAGNOSIS,
     run: ({ ctx }, _statement, _job, { sink }) => showNodes(ctx, sink),
     describe: () => returning(NODE_COLUMNS),
   }),
-  'show cluster status': ofFeature('show cluster status'),
-  'show ranges by table': ofFeature('show ranges by table'),
+  'show cluster status': ofFeature('show cluster status', DIAGNOSIS),
+  'show ranges by table': ofFeature('show ranges by table', DIAGNOSIS),
   'show ranges': define({
+    ...DIAGNOSIS,
     run: ({ ctx }, statement, _job, { sink }) => showRanges(ctx, statement, sink),
     describe: () => returning(RANGE_COLUMNS),
   }),
   'alter node': MEMBERSHIP,
   'alter cluster': MEMBERSHIP,
   'finalize upgrade': MEMBERSHIP,
-  'alter range transfer': define({ run: ({ ctx }, statement) => transferLeader(ctx, statement) }),
+  'alter range transfer': define({
+    ...OF_CLUSTER,
+    run: ({ ctx }, statement) => transferLeader(ctx, statement),
+  }),
 
   // Statements that are parsed only to be refused
   'alter index split': define({

@@ -29,6 +29,14 @@ export interface StatementTraits {
   readonly inRoutine: 'allowed' | 'session state' | 'transaction control' | 'copy' | 'top level';
   /** True if it writes nothing itself, so that a function that is not volatile may run it. A plan is checked too. */
   readonly isReadOnly: boolean;
+  /**
+   * How current the node's roles must be when it begins (ACCESS-1).
+   *
+   * - `cached`: it touches no data, and must work while the roles cannot be read.
+   * - `refreshed`: they are not stale. Its own reads and commits then reveal a revocation that the node has missed.
+   * - `confirmed`: a majority has confirmed them, because it acts outside the session's transaction.
+   */
+  readonly roles: 'cached' | 'refreshed' | 'confirmed';
 }
 
 /** The traits of a statement that declares none. */
@@ -42,6 +50,7 @@ export const DEFAULT_TRAITS: StatementTraits = {
   isTracked: true,
   inRoutine: 'allowed',
   isReadOnly: false,
+  roles: 'refreshed',
 };
 
 /** The traits of a query. A row program that runs without being parsed uses them too. */
@@ -55,4 +64,5 @@ export const QUERY_TRAITS: StatementTraits = {
   isTracked: true,
   inRoutine: 'allowed',
   isReadOnly: true,
+  roles: 'refreshed',
 };

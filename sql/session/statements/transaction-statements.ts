@@ -41,6 +41,7 @@ import { forgetSources } from '../conflicts/copies.ts';
 import { writeReaderMarkers } from '../conflicts/view-readers.ts';
 import { isOfTransaction } from '../state/session-portals.ts';
 import { type KvError, isAbort } from '../../../base/kv/kv-errors.ts';
+import { publishRoleChange } from './role-commit.ts';
 
 type RollbackContext = Pick<
   SessionContext,
@@ -286,6 +287,7 @@ export function* commitBlock(ctx: SessionContext, tag?: string): Steps<string | 
   if (releasing instanceof Promise) yield* wait(releasing);
   const lost = verifying && (yield* wait(verifying));
   if (lost !== undefined && ctx.lastCommitTs === earlierCommitTs) throw lost;
+  if (block.catalog.hasRoleStatement) yield* wait(publishRoleChange(ctx, block));
   if (block.afterCommit !== undefined) yield* runAll(block.afterCommit.values());
   return tag;
 }

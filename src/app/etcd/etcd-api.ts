@@ -28,6 +28,8 @@ export interface EtcdCall {
   readonly signal: AbortSignal;
   /** Is charged for the response until that is encoded. A caller that encodes nothing need not have it. */
   readonly memory?: ResponseMemory | undefined;
+  /** Repeats the login if the roles have changed, and fails if it is refused. Absent if the caller has no login. */
+  confirmLogin?(): MaybePromise<unknown>;
 }
 
 /** The sending side of a streaming call. */

@@ -7,7 +7,7 @@ import type { NodeId, RangeId } from '../../../base/ids.ts';
 import { nodeId } from '../../../base/ids.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import { RELEASE_VERSION } from '../../../base/version.ts';
+import { RELEASE_VERSION, SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -161,6 +161,9 @@ export abstract class KvNode {
         this.#guard.onWallReading(from, wallMs);
       },
       onGeneration: (generation) => this.clock.onGeneration(generation),
+      revocationMark: () =>
+        this.version.current < SAFE_DEFAULTS_VERSION ? TS_ZERO : this.clock.revocations.ts,
+      onRevocationMark: (mark) => this.clock.revocations.raise(mark),
     });
     this.echo = new PeerEcho(this.transport, env.clock);
     const { transport } = this;

@@ -19,6 +19,7 @@ export function withDefaults(
   defaults: ReadonlyMap<string, string>,
 ): SessionFactory {
   return {
+    confirmRoles: () => sessions.confirmRoles(),
     applicant: (user) => sessions.applicant(user),
     open: (options) => sessions.open({ ...options, defaults }),
   };

@@ -144,6 +144,7 @@ describe('session memory limits', () => {
   ): Promise<Settings> {
     const settings = new Settings('u');
     const sessions: SessionFactory = {
+      confirmRoles: () => Promise.resolve(),
       applicant: () => ({}) as Applicant,
       open: (options: SessionOptions): Promise<Session> => {
         settings.setDefaults(options.parameters, options.defaults);

@@ -235,6 +235,10 @@ export abstract class Call
       throw etcdError('deadline');
   }
 
+  confirmLogin(): MaybePromise<unknown> {
+    return this.#grant && this.#host.login.confirm(this.client, this.#options.token, this.#grant);
+  }
+
   #renewLogin(): void {
     if (this.#grant === undefined) return;
     this.#grant = this.#host.login.renew(this.client, this.#options.token, this.#grant);
@@ -294,9 +298,7 @@ export abstract class Call
     const start = (): MaybePromise<Headed> => {
       if (this.#isEnded) throw etcdError('cancelled');
       // The request may arrive long after the headers, with which the call logged in.
-      const grant =
-        this.#grant && this.#host.login.confirm(this.client, this.#options.token, this.#grant);
-      return thenMaybe(grant, () => {
+      return thenMaybe(this.confirmLogin(), () => {
         this.#requireTimeLeft();
         return unary(request as never, this);
       });

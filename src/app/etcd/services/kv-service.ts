@@ -56,8 +56,8 @@ export class KvService {
     }
     const { reads, puts, deletes } = summary;
     const privileges = (reads ? 'r' : '') + (puts ? 'aw' : '') + (deletes ? 'd' : '');
-    return this.#host.call(caller, privileges, ({ writes }) =>
-      run(writes.txn(request, summary, caller)),
+    return this.#host.write(caller, privileges, ({ writes }, rights) =>
+      run(writes.txn(request, summary, caller, rights)),
     );
   }
 
@@ -70,8 +70,8 @@ export class KvService {
   }
 
   compact(revision: number, caller: Caller): Promise<Headed> {
-    return this.#host.call(caller, 'd', async ({ writes }) => ({
-      header: { revision: await run(writes.compact(revision, caller)) },
+    return this.#host.write(caller, 'd', async ({ writes }, rights) => ({
+      header: { revision: await run(writes.compact(revision, caller, rights)) },
     }));
   }
 }

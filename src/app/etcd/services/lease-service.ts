@@ -51,7 +51,9 @@ export class LeaseService {
     });
   }
 
-  revoke({ id }: LeaseId, caller: Caller): Promise<Headed> {
+  async revoke({ id }: LeaseId, caller: Caller): Promise<Headed> {
+    // Revoking a lease deletes its keys.
+    await this.#host.confirm(caller);
     return this.#call(caller, '', async (leases, owner, store) => {
       if (!(await leases.revoke(owner, id))) throw new KeyError('lease_not_found');
       return { header: await headerOf(store) };

@@ -24,6 +24,8 @@ import { isPromise, thenMaybe, type MaybePromise } from '../../../../base/maybe-
 import type { EtcdCall } from '../etcd-api.ts';
 import { EtcdError } from '../etcd-error.ts';
 import { permissionDenied, translated } from './service-errors.ts';
+import type { RightsCheck } from '../../../../base/kv/revocations.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 
 /** How often the node notices a change of the extension or of privileges, while no call or event makes it look. */
 const TICK_MS = 1000;
@@ -105,16 +107,58 @@ export class StoreHost {
 
   /**
    * Runs `work` if the caller has all `privileges`, which are ACL letters. It runs again after a schema change, and
-   * after it has waited for memory.
+   * after it has waited for memory. The result is withheld if the replies have revealed a revocation (ACCESS-1).
    */
   call<T>(
     caller: Caller,
     privileges: string,
     work: (store: KeyStore, role: KeyRole) => MaybePromise<T>,
   ): Promise<T> {
-    return this.#retrying(caller.memory, ({ store, version }) =>
-      work(store, admit(version, caller, privileges)),
-    );
+    return this.#retrying(caller.memory, ({ store, version }) => {
+      const { verifiedTs } = this.#ports.catalog;
+      return thenMaybe(work(store, admit(version, caller, privileges)), (result) => {
+        return this.#checkSince(verifiedTs, caller, privileges)?.then(() => result) ?? result;
+      });
+    });
+  }
+
+  /** Like `call`, for work that writes. It must pass `rights` to its transactions, which check them before they commit. */
+  write<T>(
+    caller: Caller,
+    privileges: string,
+    work: (store: KeyStore, rights: RightsCheck) => MaybePromise<T>,
+  ): Promise<T> {
+    return this.#retrying(caller.memory, ({ store, version }) => {
+      admit(version, caller, privileges);
+      const { verifiedTs } = this.#ports.catalog;
+      const check = (): Promise<void> | undefined =>
+        this.#checkSince(verifiedTs, caller, privileges);
+      return work(store, { verifiedTs, afterGather: check, afterRead: check });
+    });
+  }
+
+  /** Must precede a call that writes outside the store's transactions. It takes a round trip. */
+  async confirm(caller: Caller): Promise<void> {
+    try {
+      await this.#ports.catalog.kv.revocations.gather();
+      await caller.confirmLogin?.();
+    } catch (error) {
+      throw translated(error);
+    }
+  }
+
+  #checkSince(
+    verifiedTs: Timestamp,
+    caller: Caller,
+    privileges: string,
+  ): Promise<void> | undefined {
+    if (this.#ports.catalog.kv.revocations.mark <= verifiedTs) return undefined;
+    return this.#checkAgain(caller, privileges);
+  }
+
+  async #checkAgain(caller: Caller, privileges: string): Promise<void> {
+    await this.recheck(caller, privileges);
+    await caller.confirmLogin?.();
   }
 
   /** Like `call`, for the node's own work. That needs no role, because any role can lose its privileges. */
@@ -203,7 +247,10 @@ export class StoreHost {
   async #openStore(tables: KeyTables, database: number): Promise<KeyStore> {
     const ports = this.#storePorts;
     const reads = new KeyReads(ports, tables, await KeyHistory.open(ports, tables));
-    return { database, reads, writes: new KeyWrites(ports, reads), feed: keyFeedOf(ports, tables) };
+    const feed = keyFeedOf(ports, tables, () =>
+      this.#ports.catalog.forget(tables.keys.fence.tableId),
+    );
+    return { database, reads, writes: new KeyWrites(ports, reads), feed };
   }
 
   /** Closes the store of dropped tables. */

@@ -233,6 +233,7 @@ export class ClientLogin {
     const isReplication = asksForReplication(parameters.get('replication'));
     const database = parameters.get('database') || user;
     this.#database = database;
+    await host.sessions.confirmRoles();
     const applicant = await host.sessions.applicant(user);
     const rules = host.rules();
     const caller: Caller = {

@@ -40,6 +40,7 @@ export async function logInToMonitor(
 ): Promise<PasswordVerdict> {
   const { user, address: from, isEncrypted } = client;
   const address = must(parseIp(from), `invalid IP address: ${from}`);
+  await host.sessions.confirmRoles();
   const applicant = await host.sessions.applicant(user);
   const rule = ruleFor(host.rules(), {
     user,
@@ -71,6 +72,7 @@ export async function verifyPassword(
   stretch: StretchPassword,
   by: Refusal['by'] = 'http',
 ): Promise<boolean> {
+  await host.sessions.confirmRoles();
   const applicant = await host.sessions.applicant(user);
   const isRight = await applicant.isPassword(password, stretch);
   const reason = applicant.noPassword ?? 'the password is wrong';

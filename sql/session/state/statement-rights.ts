@@ -1,0 +1,149 @@
+/**
+ * Keeps a statement from using rights that were revoked before it began (ACCESS-1). A statement is planned with the
+ * node's cached roles. The replies to its requests may then bring a revocation mark that those roles do not account
+ * for. In that case the statement waits for the current roles, and aborts if a role that it relies on has lost a right.
+ * A retry or a replay then plans it again.
+ *
+ * Without a new mark, each check is one comparison.
+ */
+import { RevokedRights } from '../../../base/kv/kv-errors.ts';
+import type { Revocations, RightsCheck } from '../../../base/kv/revocations.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import { rolesIn } from '../../catalog/roles/databases.ts';
+import { hasLostRights } from '../../catalog/roles/lost-rights.ts';
+import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
+import { INITIAL_ROLES, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import type { NodeRoles } from '../../catalog/store/node-roles.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { Settings } from '../settings/settings.ts';
+
+interface RightsSession {
+  readonly block:
+    | { readonly txn: { readonly snapshotTs: Timestamp | undefined; readonly hasWrites: boolean } }
+    | undefined;
+  readonly isInRoutine: boolean;
+  readonly settings: Pick<Settings, 'config'>;
+  readonly signal: AbortSignal;
+  readonly shared: {
+    readonly catalogCache: { readonly database: number };
+    readonly kv: { readonly revocations: Revocations };
+    readonly nodeRoles: NodeRoles;
+  };
+}
+
+export class StatementRights implements RightsCheck {
+  /** Undefined after the statement's own gather, and in a session without a client. */
+  verifiedTs: Timestamp | undefined;
+  readonly #ctx: RightsSession;
+  readonly #revocations: Revocations;
+  /** The node's newest roles when the statement began. */
+  #first = INITIAL_ROLES;
+  /** Data up to this timestamp has passed the check under the current `#checkedMark`. */
+  #checkedTs = TS_ZERO;
+  #checkedMark = TS_ZERO;
+  /** The `verifiedTs` that belongs to `#first`. */
+  #firstTs = TS_ZERO;
+  #userOid = 0;
+  /** The other roles that the statement has acted as, such as the owners of views. */
+  #others: Set<number> | 'any' | undefined;
+  /** A block with a cursor, which goes on reading with the rights of an earlier statement. */
+  #cursorBlock: object | undefined;
+
+  constructor(ctx: RightsSession) {
+    this.#ctx = ctx;
+    this.#revocations = ctx.shared.kv.revocations;
+  }
+
+  /** Call this before a statement or a message uses the cached roles. */
+  begin(): void {
+    const { block, settings } = this.#ctx;
+    // A write that has needed no snapshot so far is checked when the block takes one.
+    const continues =
+      block !== undefined &&
+      (block === this.#cursorBlock || (block.txn.snapshotTs === undefined && block.txn.hasWrites));
+    if (!continues) {
+      this.restart();
+      return;
+    }
+    this.#noteRole(settings.config.user.oid);
+    this.verifiedTs = this.#firstTs;
+    this.#checkedMark = TS_ZERO;
+  }
+
+  /** Call this before a replay, which plans all of the block's statements again. */
+  restart(): void {
+    const { shared, settings } = this.#ctx;
+    this.#first = shared.nodeRoles.newest;
+    this.verifiedTs = this.#firstTs = shared.nodeRoles.verifiedTs;
+    this.#userOid = settings.config.user.oid;
+    this.#others = this.#cursorBlock = undefined;
+    this.#checkedMark = TS_ZERO;
+  }
+
+  notePlan({ views, inlined, past }: Plan, isSuspending: boolean): void {
+    const ctx = this.#ctx;
+    if (isSuspending) this.#cursorBlock = ctx.block;
+    if (ctx.isInRoutine) this.#noteRole(ctx.settings.config.user.oid);
+    // A plan does not list the views that it reads historically.
+    if (past.length > 0) this.#others = 'any';
+    if (views.length + inlined.length === 0) return;
+    for (const each of [...views, ...inlined]) this.#noteRole(ownerOf(each));
+  }
+
+  #noteRole(oid: number): void {
+    if (oid === this.#userOid || this.#others === 'any' || this.#others?.has(oid) === true) return;
+    this.#others = (this.#others ?? new Set<number>()).add(oid);
+    this.#checkedMark = TS_ZERO;
+  }
+
+  afterGather(): Promise<void> | undefined {
+    const checking = this.afterRead(TS_MAX);
+    if (checking !== undefined) return checking.then(() => void (this.verifiedTs = undefined));
+    this.verifiedTs = undefined;
+    return undefined;
+  }
+
+  afterRead(ts: Timestamp): Promise<void> | undefined {
+    const { verifiedTs } = this;
+    const { mark } = this.#revocations;
+    // Data up to `verifiedTs` is older than any change that the statement's roles lack.
+    if (verifiedTs === undefined || mark <= verifiedTs || ts <= verifiedTs) return undefined;
+    return mark === this.#checkedMark && ts <= this.#checkedTs ? undefined : this.#check(ts, mark);
+  }
+
+  async #check(ts: Timestamp, mark: Timestamp): Promise<void> {
+    const { shared, signal } = this.#ctx;
+    await shared.nodeRoles.refresh(signal);
+    const current = await shared.nodeRoles.at(ts, signal);
+    if (current.version > this.#first.version && this.#hasLostRights(current)) {
+      reached('rights: a statement was planned with revoked rights');
+      throw new RevokedRights();
+    }
+    this.#checkedMark = mark;
+    this.#checkedTs = ts;
+  }
+
+  #hasLostRights(current: RolesDescriptor): boolean {
+    const { shared, settings } = this.#ctx;
+    const { user, clientUser, sessionUser } = settings.config;
+    const others = this.#others === 'any' ? current.roles.map(({ oid }) => oid) : this.#others;
+    const oids = new Set([
+      this.#userOid,
+      user.oid,
+      clientUser.oid,
+      sessionUser.oid,
+      ...(others ?? []),
+    ]);
+    // The statement may have used any version that the node has cached since it began.
+    const used = shared.nodeRoles.versionsSince(this.#first);
+    if (used === undefined) return [...oids].some((oid) => !roleWithOid(current, oid)?.isSuperuser);
+    const { database } = shared.catalogCache;
+    const after = rolesIn(current, database);
+    return used.some((roles) => {
+      if (roles.version >= current.version) return false;
+      const before = rolesIn(roles, database);
+      return [...oids].some((oid) => hasLostRights(before, after, oid));
+    });
+  }
+}
