@@ -90,8 +90,8 @@ export class BlockedCommit extends ReadConflict {
   }
 }
 
-/** The statement was planned with rights that have been revoked (ACCESS-1). A rerun plans it again. */
-export class RevokedRights extends ReadConflict {}
+/** The rights that a statement was planned with do not apply at its snapshot. A rerun plans it again at a newer one. */
+export class ChangedRights extends ReadConflict {}
 
 /**
  * An abort that no other transaction has caused: a range's leader changed or did not answer in time, or the range was

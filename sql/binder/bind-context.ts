@@ -49,6 +49,12 @@ import type { BuiltInObserver } from './built-in-observer.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
 import { threshold } from '../../base/thresholds.ts';
 import type { Datum } from '../types/datum.ts';
+import {
+  callsChangedFunction,
+  isRedefined,
+  pastOf,
+  redefinedSince,
+} from '../catalog/roles/past-privileges.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {
@@ -478,10 +484,26 @@ export class BindContext {
     return this.#statement.hasTriggers ? 'volatile' : this.#statement.calls;
   }
 
+  /** ACCESS-2: fails if the view may show more of an old snapshot than it did then, whichever role reads it. */
+  #requireSameRows(view: ViewDescriptor): void {
+    const past = pastOf(view);
+    if (past === undefined || hasOption(view, 'security_invoker')) return;
+    if (
+      isRedefined(view) ||
+      (past.isHistorical && callsChangedFunction(view, past, this.caller, this.catalog))
+    )
+      throw redefinedSince(past, permissionDenied('view', view.name));
+  }
+
   #noteView(view: ViewDescriptor): void {
+    this.#requireSameRows(view);
     const { asOf, views, pastViews } = this.#statement;
     if (asOf === undefined) views.set(view, this.isInPolicy && views.get(view) !== false);
-    else pastViews.push({ asOf, view });
+    else {
+      pastViews.push({ asOf, view });
+      // The fence at that time does not show a later REVOKE.
+      this.#statement.catalog.dependOn?.(view);
+    }
   }
 
   /**

@@ -17,6 +17,9 @@ import { databaseFor, knownRoles } from '../login/login.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
 import { threshold } from '../../base/thresholds.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
+import { describedDatabase, rolesIn } from '../catalog/roles/databases.ts';
+import { isKnownCurrentAt, tableAt } from '../catalog/store/past-tables.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
 
 const USERS_MAX = threshold('key-catalog.USERS_MAX', 1024, 1);
 
@@ -51,14 +54,24 @@ export class KeyCatalogVersion {
 
   #describe(oid: number): KeyRole {
     if (roleWithOid(this.#roles, oid)?.canLogin !== true) return { oid, privileges: undefined };
-    const granted = privilegesOfRole(this.#roles, oid);
-    const database = ownedObject(this.#roles, 'd', this.cache.database);
-    const mayConnect = granted.privileges('d', database).includes('c');
-    if (!mayConnect || !granted.canUse(COORD)) return { oid, privileges: undefined };
-    const { table } = this.tables.keys;
-    const onTable = relationPrivileges(granted, table);
-    return { oid, privileges: isSubjectToPolicies(table, granted) ? '' : onTable };
+    return { oid, privileges: privilegesOnKeys(this.#roles, this.tables.keys.table, oid) };
   }
+
+  isSuperuser(oid: number): boolean {
+    return roleWithOid(this.#roles, oid)?.isSuperuser === true;
+  }
+}
+
+function privilegesOnKeys(
+  roles: RolesDescriptor,
+  table: TableDescriptor,
+  oid: number,
+): string | undefined {
+  const granted = privilegesOfRole(roles, oid);
+  const database = ownedObject(roles, 'd', describedDatabase(roles));
+  if (!granted.has('d', database, 'c') || !granted.canUse(COORD)) return undefined;
+  const onTable = relationPrivileges(granted, table);
+  return isSubjectToPolicies(table, granted) ? '' : onTable;
 }
 
 export class KeyCatalog {
@@ -90,6 +103,31 @@ export class KeyCatalog {
   /** Fails with 42704 if the extension is not installed, and with 3D000 if the database does not exist. */
   load(signal: AbortSignal): MaybePromise<KeyCatalogVersion> {
     return run(this.#load(signal));
+  }
+
+  /**
+   * ACCESS-2: returns whether a role that may read the keys now could also read them at `ts`. Throws `too_old` if the
+   * catalog's history does not tell.
+   */
+  couldRead(
+    version: KeyCatalogVersion,
+    oid: number,
+    ts: Timestamp,
+    signal: AbortSignal,
+  ): MaybePromise<boolean> {
+    const { nodeRoles, kv } = this.#shared;
+    const { cache, tables } = version;
+    const { table } = tables.keys;
+    const isUnchanged = nodeRoles.isUnchangedSince(ts) && isKnownCurrentAt(table, ts);
+    if (isUnchanged || version.isSuperuser(oid)) return true;
+    const reading = Promise.all([
+      nodeRoles.at(ts, signal),
+      tableAt({ kv, catalogCache: cache }, table, ts, signal),
+    ]);
+    return reading.then(([roles, then]) => {
+      const privileges = then && privilegesOnKeys(rolesIn(roles, cache.database), then, oid);
+      return privileges?.includes('r') === true;
+    });
   }
 
   /** Must be called after a `SchemaMismatch`. */

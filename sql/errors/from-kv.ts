@@ -7,7 +7,7 @@ import { ScratchError } from '../../base/scratch.ts';
 import type { BackupErrorCode } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
-import { BlockedCommit, KvError, LeaderChange, RevokedRights } from '../../base/kv/kv-errors.ts';
+import { BlockedCommit, KvError, LeaderChange, ChangedRights } from '../../base/kv/kv-errors.ts';
 import { MembershipError } from '../../base/kv/membership-error.ts';
 import { RETRY_HINT, SqlError, serializationFailure } from './sql-error.ts';
 import type { SqlState } from './sqlstate.ts';
@@ -109,9 +109,10 @@ const OBSTACLES: Readonly<Record<CommitObstacle, AbortText>> = {
   },
 };
 
-const REVOKED_RIGHTS: AbortText = {
+const CHANGED_RIGHTS: AbortText = {
   reason: 'a change of privileges',
-  detail: 'A role that the statement relies on has lost a privilege, a membership or an attribute.',
+  detail:
+    'The privileges of a role that the statement relies on have changed during the transaction.',
   advice: 'The retry is checked against the new privileges.',
 };
 
@@ -128,7 +129,7 @@ function abortOf(error: KvError): SqlError {
 
 function abortTextOf(error: KvError): AbortText | undefined {
   if (error instanceof BlockedCommit) return OBSTACLES[error.obstacle];
-  if (error instanceof RevokedRights) return REVOKED_RIGHTS;
+  if (error instanceof ChangedRights) return CHANGED_RIGHTS;
   if (!(error instanceof LeaderChange)) return undefined;
   return { reason: 'a leader change or timeout', detail: detailOf(error), advice: SEE_DOCTOR };
 }

@@ -5,7 +5,6 @@
  * alias of the bootstrap superuser. For clients, only the built-in rules do that (built-in-rules.ts).
  */
 import { must } from '../../base/assert.ts';
-import { run, type Steps } from '../../base/steps.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import {

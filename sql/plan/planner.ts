@@ -658,7 +658,7 @@ function historicalRelationsOf(
   scans: readonly ScanRel[],
 ): Plan['past'] {
   return [
-    ...pastViews.map(({ asOf, view }) => ({ asOf, ...fenceProbeOf(view) })),
+    ...pastViews.map(({ asOf, view }) => ({ asOf, view, ...fenceProbeOf(view) })),
     ...scans.flatMap((scan) => {
       const { asOf } = scan;
       return asOf === undefined

@@ -91,6 +91,7 @@ export interface HistoricalRelation {
   readonly asOf: number;
   readonly key: Key;
   readonly fence: TableFence;
+  readonly view?: ViewDescriptor;
 }
 
 export interface Plan {

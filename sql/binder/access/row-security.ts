@@ -14,7 +14,11 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { PUBLIC } from '../../catalog/roles/acl.ts';
-import { isFilteredByRowSecurity } from '../../catalog/tables/row-security.ts';
+import {
+  doPoliciesApply,
+  isFilteredByRowSecurity,
+  pastPoliciesOf,
+} from '../../catalog/tables/row-security.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
@@ -27,6 +31,11 @@ import { and, or } from '../expressions/predicates.ts';
 import type { ScopeColumn } from '../scope.ts';
 import { Scope } from '../scope.ts';
 import { hasQuery } from '../../parser/ast/nodes.ts';
+import { must } from '../../../base/assert.ts';
+import { permissionDenied } from '../../catalog/roles/denials.ts';
+import { callsChangedFunction, deniedThen, pastOf } from '../../catalog/roles/past-privileges.ts';
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { StoredNames } from '../../catalog/stored-names.ts';
 
 /**
  * Placeholder guard of a scan whose policies have not been added yet. It rejects every row, and is recognized by object
@@ -49,14 +58,48 @@ export function policiesOn(ctx: BindContext, scan: TableColumns): TablePolicies 
 class BoundPolicies implements TablePolicies {
   readonly #ctx: BindContext;
   readonly #scan: TableColumns;
+  /** The scan's AS OF SYSTEM TIME clause. Policies are bound after it has ended. */
+  readonly #asOf: number | undefined;
 
   constructor(ctx: BindContext, scan: TableColumns) {
     this.#ctx = ctx;
     this.#scan = scan;
+    this.#asOf = ctx.asOf;
   }
 
   visibleTo(commands: readonly Command[]): Scalar {
-    return and(distinct(commands.flatMap((each) => this.#using(each))).map((rule) => rule.scalar));
+    const rules = commands.flatMap((each) => [
+      ...this.#using(each),
+      ...this.#ctx.readingAsOf(this.#asOf, () => this.#pastUsing(each)),
+    ]);
+    return and(distinct(rules).map((rule) => rule.scalar));
+  }
+
+  /** ACCESS-2: a historical read must also pass the policies of its time, which read the data of that time. */
+  #pastUsing(command: Command): readonly Rule[] {
+    const ctx = this.#ctx;
+    const { table } = this.#scan;
+    const then = pastPoliciesOf(table, ctx.privileges);
+    if (then === undefined) return [];
+    const past = must(pastOf(table));
+    const isSameRole = then.privileges.hasSameMemberships(must(ctx.privileges));
+    const refuse = (detail: string): Error =>
+      deniedThen(past, permissionDenied('table', table.name), detail);
+    if (!past.isHistorical) {
+      // Any other transaction has the current policies, because it aborts if they have changed.
+      if (isSameRole && doPoliciesApply(table, ctx.privileges)) return [];
+      throw refuse('');
+    }
+    return rulesOf(applicablePolicies(then.table, then.privileges, command), ({ using }) => {
+      if (using === undefined) return undefined;
+      const { sql, uses } = using;
+      if (callsChangedFunction(using, past, ctx.caller, ctx.catalog))
+        throw refuse(
+          'A function in a policy of the requested time may have changed its result since.',
+        );
+      const own = ctx.inText(sql, new StoredNames(ctx.catalog, uses));
+      return implicit(bindCondition(own, this.#scan, using));
+    });
   }
 
   checksOf(command: 'insert' | 'update', isReading: boolean): readonly PolicyCheck[] {
@@ -83,42 +126,61 @@ class BoundPolicies implements TablePolicies {
     });
   }
 
-  /** Returns one rule that ORs all permissive policies, followed by one rule for each restrictive policy. */
+  /** Returns the rules of the current policies. */
   #rules(
     command: Command,
     conditionOf: (policy: PolicyDescriptor) => PolicyCondition | undefined,
   ): readonly Rule[] {
-    const permitting: Scalar[] = [];
-    const restricting: Rule[] = [];
-    for (const policy of this.#applicablePolicies(command)) {
+    const ctx = this.#ctx;
+    const { table } = this.#scan;
+    if (!doPoliciesApply(table, ctx.privileges)) return [];
+    return rulesOf(applicablePolicies(table, ctx.privileges, command), (policy) => {
       const condition = conditionOf(policy);
-      if (condition === undefined) continue;
-      const bind = (): Scalar => bindCondition(this.#ctx, this.#scan, condition);
-      // Policies read current data, even when they filter the rows of a historical read.
-      const scalar = implicit(this.#ctx.readingAsOf(undefined, bind));
-      if (policy.isPermissive) permitting.push(scalar);
-      else restricting.push({ policy: policy.name, scalar });
-    }
-    const scalar = permitting.length === 0 ? FALSE : or(permitting);
-    return [{ policy: undefined, scalar }, ...restricting];
+      if (condition === undefined) return undefined;
+      if (parsedOf(condition).hasQuery && ctx.policyTables.includes(table.id))
+        throw recursion(table);
+      const bind = (): Scalar =>
+        bindCondition(ctx.inPolicy(table, condition.sql, condition.uses), this.#scan, condition);
+      // They read current data, even when they filter the rows of a historical read.
+      return implicit(ctx.readingAsOf(undefined, bind));
+    });
   }
+}
 
-  /**
-   * Returns the policies that apply to the command and role. They are sorted by name, because the first violated policy
-   * is reported.
-   */
-  #applicablePolicies(command: Command): readonly PolicyDescriptor[] {
-    const { privileges } = this.#ctx;
-    const { policies = [] } = this.#scan.table.rowSecurity ?? {};
-    return policies
-      .filter((policy) => {
-        const isOfCommand = policy.command === 'all' || policy.command === command;
-        const isOfUser = (role: number): boolean =>
-          role === PUBLIC || privileges?.hasPrivilegesOf(role) === true;
-        return isOfCommand && policy.roles.some(isOfUser);
-      })
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
+/** Returns one rule that ORs all permissive policies, followed by one rule for each restrictive policy. */
+function rulesOf(
+  policies: readonly PolicyDescriptor[],
+  bind: (policy: PolicyDescriptor) => Scalar | undefined,
+): readonly Rule[] {
+  const permitting: Scalar[] = [];
+  const restricting: Rule[] = [];
+  for (const policy of policies) {
+    const scalar = bind(policy);
+    if (scalar === undefined) continue;
+    if (policy.isPermissive) permitting.push(scalar);
+    else restricting.push({ policy: policy.name, scalar });
   }
+  const scalar = permitting.length === 0 ? FALSE : or(permitting);
+  return [{ policy: undefined, scalar }, ...restricting];
+}
+
+/**
+ * Returns the policies that apply to the command and role. They are sorted by name, because the first violated policy
+ * is reported.
+ */
+function applicablePolicies(
+  { rowSecurity }: TableDescriptor,
+  privileges: RolePrivileges | undefined,
+  command: Command,
+): readonly PolicyDescriptor[] {
+  return (rowSecurity?.policies ?? [])
+    .filter((policy) => {
+      const isOfCommand = policy.command === 'all' || policy.command === command;
+      const isOfUser = (role: number): boolean =>
+        role === PUBLIC || privileges?.hasPrivilegesOf(role) === true;
+      return isOfCommand && policy.roles.some(isOfUser);
+    })
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 interface Rule {
@@ -154,14 +216,12 @@ function parsedOf(condition: PolicyCondition): Parsed {
  * the policy was stored.
  */
 function bindCondition(
-  ctx: BindContext,
+  own: BindContext,
   { table, columns }: TableColumns,
   condition: PolicyCondition,
 ): Scalar {
-  const { sql, uses } = condition;
-  const { expr, hasQuery: isReading } = parsedOf(condition);
-  if (isReading && ctx.policyTables.includes(table.id)) throw recursion(table);
-  const own = ctx.inPolicy(table, sql, uses);
+  const { uses } = condition;
+  const { expr } = parsedOf(condition);
   const then = uses.find(({ relationId }) => relationId === table.id);
   const named = (then?.columns ?? []).flatMap(({ id, name }): readonly ScopeColumn[] => {
     const column = columns[table.columns.findIndex((each) => each.id === id)];

@@ -1,14 +1,14 @@
 /**
  * Applies current privileges to the descriptors of an old snapshot, for roles other than superusers. Owners, privileges
  * and policies always come from the current catalog. Otherwise a revoked privilege would last as long as old row
- * versions are kept.
+ * versions are kept. The reader also needs the privileges of the snapshot's time (past-privileges.ts).
  *
  * Current privileges were granted on current definitions, so they must not expose more through an old definition:
  * - AS OF SYSTEM TIME sees the current views and functions, and no columns that have been dropped since. Only the owner
  *   sees the old definitions.
  * - An ordinary transaction whose snapshot predates a schema change keeps the old definition, as serializability
- *   requires. It may read a changed object only if it has the privilege both at the snapshot and now. It aborts if
- *   the table's row security has changed: the old policies could expose rows, and the new ones are not in its snapshot.
+ *   requires. It aborts if the table's row security has changed: the old policies could expose rows, and the new ones
+ *   are not in its snapshot.
  */
 import type {
   ColumnDescriptor,
@@ -23,11 +23,12 @@ import type { Member } from '../partitions/inheritance-tree.ts';
 import { membersOf } from '../partitions/inheritance-tree.ts';
 import { needsColumn } from '../tables/index-parts.ts';
 import { kindOf } from '../tables/table-kinds.ts';
-import type { Acl } from './acl.ts';
-import { common } from './acl.ts';
+import { hasOption } from '../tables/view-options.ts';
+import type { RoutineDescriptor } from '../routines/routines.ts';
+import type { PastRoles } from './past-privileges.ts';
+import { notePast, noteRedefined } from './past-privileges.ts';
 import { permissionDenied } from './denials.ts';
 import type { Owned, RolePrivileges } from './role-privileges.ts';
-import { aclOf } from './role-privileges.ts';
 import { tablePrefix } from '../../../base/kv/keyspace.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -37,8 +38,7 @@ export interface SnapshotReader {
    * The privileges of the role that the client acts as. Views and SECURITY DEFINER functions do not change this role.
    */
   readonly privileges: RolePrivileges;
-  /** True if the snapshot comes from AS OF SYSTEM TIME. */
-  readonly isPast: boolean;
+  readonly past: PastRoles;
 }
 
 /**
@@ -63,10 +63,13 @@ export function withCurrentPrivileges(
   if (!isOwnable(then)) return then;
   const today = now !== undefined && isOwnable(now) ? now : undefined;
   const owned: Owned = { owner: (today ?? then).owner, acl: today?.acl };
-  const isLimited = reader.isPast && !reader.privileges.owns(owned);
+  const isLimited = reader.past.isHistorical && !reader.privileges.owns(owned);
   const readable = withPrivilegesOf(then, today, { ...reader, owned, isLimited });
   if (isLimited && today === undefined) dropped.add(readable);
   if (isLimited && hasLeftParent(then, today)) detached.add(readable);
+  if (mayShowMore(then, today, isLimited)) noteRedefined(readable);
+  if (then.kind === 'table' || then.kind === 'view')
+    notePast(readable, { ...reader.past, relation: then });
   return readable;
 }
 
@@ -86,12 +89,12 @@ function withPrivilegesOf(then: Ownable, now: Ownable | undefined, reading: Read
     case 'view':
       if (now?.kind !== 'view') return { ...then, ...owned, columns: withoutGrants(then.columns) };
       // Use the current definition with the old version number, which the schema fence expects at the snapshot.
-      return isLimited ? { ...now, version: then.version } : viewOf(then, now, reading);
+      return isLimited ? { ...now, version: then.version } : viewOf(then, now);
     case 'routine':
       if (!isLimited) return now === undefined ? then : { ...then, ...owned };
       // The fallback uses an empty ACL, because an absent ACL would let PUBLIC execute the function.
       return now !== undefined && isInUsableSchema(then, now, privileges)
-        ? now
+        ? { ...now }
         : { ...then, ...owned, acl: [] };
     default:
       return { ...then, ...owned };
@@ -139,9 +142,9 @@ function hasLeftParent(then: Descriptor, now: Descriptor | undefined): boolean {
 function tableOf(
   then: TableDescriptor,
   now: TableDescriptor,
-  { owned, isLimited, isPast }: Reading,
+  { owned, isLimited, past }: Reading,
 ): TableDescriptor {
-  if (!isPast) requireSameRowSecurity(then, now);
+  if (!past.isHistorical) requireSameRowSecurity(then, now);
   const columnNow = (id: number): ColumnDescriptor | undefined =>
     now.columns.find((column) => column.id === id);
   const columns = then.columns.map((column) => ({ ...column, acl: columnNow(column.id)?.acl }));
@@ -150,9 +153,7 @@ function tableOf(
     const today = columnNow(id);
     return !isHidden && (today === undefined || hasLostField(type, today.type));
   });
-  if (removed.length === 0) return table;
-  if (isLimited) return withoutColumns(table, removed);
-  return isPast ? table : { ...table, acl: grantedAtBothTimes(then, now) };
+  return isLimited && removed.length > 0 ? withoutColumns(table, removed) : table;
 }
 
 function requireSameRowSecurity(then: TableDescriptor, now: TableDescriptor): void {
@@ -193,32 +194,33 @@ function withoutColumns(
   };
 }
 
-function viewOf(
-  then: ViewDescriptor,
-  now: ViewDescriptor,
-  { isPast }: SnapshotReader,
-): ViewDescriptor {
-  const view = { ...then, owner: now.owner, options: now.options };
-  const textOf = ({ sql, uses = [] }: ViewDescriptor): string =>
-    `${sql} ${uses.map(({ relationId }) => relationId).join()}`;
-  if (!isPast && textOf(then) !== textOf(now)) {
-    return { ...view, acl: grantedAtBothTimes(then, now), columns: withoutGrants(then.columns) };
-  }
+function viewOf(then: ViewDescriptor, now: ViewDescriptor): ViewDescriptor {
   const columns = then.columns.map((column) => {
     return { ...column, acl: now.columns.find(({ name }) => name === column.name)?.acl };
   });
-  return { ...view, acl: now.acl, columns };
+  return { ...then, owner: now.owner, options: now.options, acl: now.acl, columns };
+}
+
+/** Returns whether the reader gets a definition that may show more than the one at its snapshot did. */
+function mayShowMore(then: Ownable, now: Ownable | undefined, isLimited: boolean): boolean {
+  if (then.kind === 'routine') return now?.kind === 'routine' && !isSameRoutine(then, now);
+  // The relations of an invoker's view are checked against the reader's own privileges.
+  if (then.kind !== 'view' || now?.kind !== 'view' || hasOption(now, 'security_invoker'))
+    return false;
+  const textOf = ({ sql, uses = [] }: ViewDescriptor): string =>
+    `${sql} ${uses.map(({ relationId }) => relationId).join()}`;
+  if (then.owner !== now.owner || hasOption(then, 'security_invoker')) return true;
+  if (hasOption(then, 'security_barrier') && !hasOption(now, 'security_barrier')) return true;
+  return isLimited && textOf(then) !== textOf(now);
+}
+
+/** Returns whether two versions of a routine run the same code with the same rights. */
+export function isSameRoutine(then: RoutineDescriptor, now: RoutineDescriptor): boolean {
+  const textOf = ({ body, settings, isSecurityDefiner, owner }: RoutineDescriptor): string =>
+    JSON.stringify([body, settings, isSecurityDefiner && [owner]]);
+  return textOf(then) === textOf(now);
 }
 
 function withoutGrants<T extends Pick<Owned, 'acl'>>(columns: readonly T[]): T[] {
   return columns.map((column) => ({ ...column, acl: undefined }));
-}
-
-function grantedAtBothTimes(then: Owned, now: Owned): Acl {
-  const before = aclOf('r', then);
-  return aclOf('r', now).map((item) => {
-    const had = before.filter(({ grantee }) => grantee === item.grantee);
-    const privileges = common(item.privileges, had.map((each) => each.privileges).join(''));
-    return { ...item, privileges };
-  });
 }

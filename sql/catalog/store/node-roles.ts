@@ -92,9 +92,14 @@ export class NodeRoles {
       await (this.#refreshing ??= this.read().finally(() => (this.#refreshing = undefined)));
   }
 
+  /** Returns false if the roles may have changed after `ts`. */
+  isUnchangedSince(ts: Timestamp): boolean {
+    return ts >= this.#since;
+  }
+
   /** Returns the roles as of `ts`. From their commit on, that is `newest`, which may be stale. */
   at(ts: Timestamp, signal: AbortSignal): MaybePromise<RolesDescriptor> {
-    if (ts >= this.#since) return this.newest;
+    if (this.isUnchangedSince(ts)) return this.newest;
     const past = this.#past;
     if (past !== undefined && past.since <= ts && ts <= past.until) return past.roles;
     return this.#readPeriod(ts, signal).then((period) => {

@@ -31,6 +31,7 @@ import { rolesIn } from '../roles/databases.ts';
 import type { RoleMark } from '../roles/role-dependencies.ts';
 import { RoleDependencies } from '../roles/role-dependencies.ts';
 import type { RolePrivileges } from '../roles/role-privileges.ts';
+import { privilegesOfRole } from '../roles/role-privileges.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../roles/roles-descriptor.ts';
 import { withCurrentPrivileges, requireCurrentSchemaUsage } from '../roles/snapshot-privileges.ts';
@@ -62,6 +63,9 @@ import { CatalogScans } from './catalog-scans.ts';
 import { NewestCatalog } from './newest-catalog.ts';
 import { isTableOrView, keepsQueryResults } from './query-effects.ts';
 import { TxnEntries } from './txn-entries.ts';
+import { permissionDenied } from '../roles/denials.ts';
+import type { PastRoles, SessionRoles } from '../roles/past-privileges.ts';
+import { deniedThen, wasAdmitted } from '../roles/past-privileges.ts';
 
 export interface CatalogMark {
   readonly changes: readonly Descriptor[];
@@ -81,6 +85,10 @@ interface Caller {
   readonly temporary?: TemporaryStore;
   /** The privileges that limit what an old snapshot exposes (snapshot-privileges.ts). If absent, there is no limit. */
   readonly clientPrivileges?: RolePrivileges | undefined;
+  /** The session's users. Present if `clientPrivileges` can be. */
+  readonly settings?: {
+    readonly config: SessionRoles & { readonly user: SessionRoles['sessionUser'] };
+  };
   /** Called for each object that is read or written, so that every loop over the catalog yields. */
   pauseIfDue?(): Promise<void> | undefined;
 }
@@ -100,6 +108,8 @@ export class TxnCatalog {
   #changes: readonly Descriptor[] = [];
   /** The last roles descriptor among `#changes`. Every privilege check asks for it. */
   #ownRoles: RolesDescriptor | undefined;
+  /** The result of `pastRoles`. Privileges are cached by the identity of the descriptor. */
+  #pastRoles: RolesDescriptor | undefined;
   #dropped: readonly number[] = [];
   /** The encodings of `#changes`. With them, the node's next schema change need not decode what this one wrote. */
   #encoded: Map<number, { descriptor: Descriptor; bytes: Uint8Array }> | undefined;
@@ -239,9 +249,47 @@ export class TxnCatalog {
     const privileges = this.#isAtSnapshot ? this.#caller.clientPrivileges : undefined;
     if (privileges === undefined) return then;
     if (this.#dropped.includes(id) || this.#changes.some((each) => each.id === id)) return then;
-    const now = yield* this.newest.byId(id);
-    if (then !== undefined && how === 'by name') requireCurrentSchemaUsage(then, now, privileges);
-    return withCurrentPrivileges(then, now, { privileges, isPast: this.isHistorical });
+    let now = yield* this.newest.byId(id);
+    // This node has missed an invalidation.
+    if (then !== undefined && now !== undefined && now.version < then.version)
+      now = yield* this.newest.readById(id);
+    const past = yield* this.pastRoles();
+    if (then !== undefined && how === 'by name') {
+      requireCurrentSchemaUsage(then, now, privileges);
+      this.#requirePastSchemaUsage(then.schema, past, privileges);
+    }
+    return withCurrentPrivileges(then, now, { privileges, past });
+  }
+
+  #requirePastSchemaUsage(schema: string, past: PastRoles, client: RolePrivileges): void {
+    const now = client.ofRole(must(this.#caller.settings).config.user.oid);
+    if (now.isSuperuser || !now.canUse(schema)) return;
+    if (!privilegesOfRole(past.roles, now.oid).canUse(schema))
+      throw deniedThen(past, permissionDenied('schema', schema));
+  }
+
+  /** Returns the roles at the snapshot (ACCESS-2). A transaction that has changed the roles gets its own version. */
+  *pastRoles(): Steps<PastRoles> {
+    const { isHistorical } = this;
+    const now = yield* this.roles();
+    const { nodeRoles } = this.#cache;
+    if (nodeRoles === undefined || this.#ownRoles !== undefined)
+      return { roles: now, isAdmitted: true, isHistorical };
+    const ts = yield* wait(this.#txn.takeSnapshot());
+    const stored = yield* wait(nodeRoles.at(ts, this.signal));
+    if (stored.version >= now.version) return { roles: now, isAdmitted: true, isHistorical };
+    if (this.#pastRoles?.version !== stored.version)
+      this.#pastRoles = rolesIn(stored, this.database);
+    const roles = this.#pastRoles;
+    const isAdmitted = wasAdmitted(roles, now, must(this.#caller.settings).config);
+    return { roles, isAdmitted, isHistorical };
+  }
+
+  /** True if the roles may have changed since the snapshot, and the client is not a superuser. */
+  get hasOlderRoles(): boolean {
+    const ts = this.#txn.snapshotTs;
+    if (ts === undefined || this.#cache.nodeRoles?.isUnchangedSince(ts) !== false) return false;
+    return this.#caller.clientPrivileges !== undefined;
   }
 
   /**

@@ -11,6 +11,7 @@ import type {
   TableDescriptor,
 } from '../descriptors.ts';
 import type { RolePrivileges } from '../roles/role-privileges.ts';
+import { pastOf, privilegesThen } from '../roles/past-privileges.ts';
 
 export const NO_ROW_SECURITY: RowSecurity = { isEnabled: false, isForced: false, policies: [] };
 
@@ -20,14 +21,35 @@ export function storedRowSecurity(security: RowSecurity): RowSecurity | undefine
   return isEnabled || isForced || policies.length > 0 ? security : undefined;
 }
 
-/**
- * Checks whether the table's policies apply to a role. Superusers and roles with BYPASSRLS are exempt, and so is the
- * owner unless row security is forced. Undefined `privileges` means unrestricted access.
- */
+/** Checks whether policies apply to a role now or, for a table of an old snapshot, applied then (ACCESS-2). */
 export function isSubjectToPolicies(
   table: TableDescriptor,
   privileges: RolePrivileges | undefined,
 ): privileges is RolePrivileges {
+  return doPoliciesApply(table, privileges) || pastPoliciesOf(table, privileges) !== undefined;
+}
+
+/** Returns the table and the role as of an old snapshot, if the table's policies applied to the role then. */
+export function pastPoliciesOf(
+  table: TableDescriptor,
+  now: RolePrivileges | undefined,
+): { readonly table: TableDescriptor; readonly privileges: RolePrivileges } | undefined {
+  const past = pastOf(table);
+  if (past?.relation.kind !== 'table' || now === undefined || now.isSuperuser) return undefined;
+  const privileges = privilegesThen(past, now);
+  return doPoliciesApply(past.relation, privileges)
+    ? { table: past.relation, privileges }
+    : undefined;
+}
+
+/**
+ * Checks whether the table's own policies apply to a role. Superusers and roles with BYPASSRLS are exempt, and so is the
+ * owner unless row security is forced. Undefined `privileges` means unrestricted access.
+ */
+export function doPoliciesApply(
+  table: TableDescriptor,
+  privileges: RolePrivileges | undefined,
+): boolean {
   const { rowSecurity } = table;
   if (rowSecurity?.isEnabled !== true || privileges === undefined) return false;
   if (privileges.isSuperuser || privileges.bypassesRowSecurity) return false;

@@ -17,7 +17,12 @@ import type { SessionContext, SessionWith } from '../../session/state/session-co
 import { roleAfterWait } from '../after-wait.ts';
 import type { CoordFunction } from '../../session/node/coord-function.ts';
 import { currentRole } from '../lease-functions.ts';
-import { readableColumns, requireOwnTransaction, requireWatchable } from './watch-access.ts';
+import {
+  readableColumns,
+  requireOwnTransaction,
+  requireWatchable,
+  requireWatchableThen,
+} from './watch-access.ts';
 import type { Argument, NamedTable } from './watch-arguments.ts';
 import { invalid, prefixOfArgument, tablesOfArgument, timeoutMsOf } from './watch-arguments.ts';
 import { RESULT_COLUMNS, resolvedRow, rowOfEvent, type TableOutput } from './watch-rows.ts';
@@ -123,7 +128,9 @@ function* takeRows(
     outputs.set(table.id, { shownName, readable, format });
   }
   const rows: Datum[] = [];
-  yield* new Yielder(ctx).each(cursor.take(), (event) => {
+  const events = cursor.take();
+  if (!role.isSuperuser) yield* requireWatchableThen(ctx, role, events, outputs);
+  yield* new Yielder(ctx).each(events, (event) => {
     rows.push(rowOfEvent(event, must(outputs.get(event.table.id))));
   });
   rows.push(resolvedRow(cursor.position));

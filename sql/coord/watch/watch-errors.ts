@@ -4,7 +4,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { WatchEvent } from './watch-event.ts';
 
-const LIST_AGAIN =
+export const LIST_AGAIN =
   'List the rows again together with coord.revision(), and watch from that revision.';
 
 export function cannotResume(after: Timestamp, detail: string): SqlError {

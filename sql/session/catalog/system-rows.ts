@@ -17,9 +17,15 @@ import { withLargeObjects, type SystemRows } from '../large-objects/catalog-rows
 import { guardMembershipDump, guardPublicationDump } from './dump-guards.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { hasStableCatalog } from '../run/newer-snapshot.ts';
+import { permissionDenied } from '../../catalog/roles/denials.ts';
+import { deniedThen, privilegesThen } from '../../catalog/roles/past-privileges.ts';
+import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import { READ_ALL_DATA } from '../../catalog/roles/roles-descriptor.ts';
 
+const PG_AUTHID = 1260;
 const PG_AUTH_MEMBERS = 1261;
 const PG_PUBLICATION = 6104;
+const PG_LARGEOBJECT = 2613;
 const PG_STATISTIC = 2619;
 const PG_SUBSCRIPTION_REL = 6102;
 const NO_ROWS = new SortedRows([]);
@@ -83,6 +89,11 @@ export function openSystemRows(
       return read(NO_ROWS);
     // The rows must have the layout that the plan expects, even if the session has changed its version since.
     catalog ??= find(version === 18 ? 18 : 15);
+    const snapshot = then ?? ctx.block?.catalog;
+    if ((tableId === PG_AUTHID || tableId === PG_LARGEOBJECT) && snapshot?.hasOlderRoles === true)
+      catalog = thenMaybe(catalog, (found) =>
+        thenMaybe(run(requireReadAllThen(ctx, snapshot)), () => found),
+      );
     const rows = thenMaybe(catalog, (found) =>
       thenMaybe(rowsOf(found, tableId, span), (own) =>
         withLargeObjects(found, tableId, own, { reads, block: ctx.block }),
@@ -102,6 +113,15 @@ export function openSystemRows(
     },
     prefetcher: () => undefined,
   };
+}
+
+/** ACCESS-2: `pg_read_all_data` does not expose the password hashes and large objects from before its GRANT. */
+function* requireReadAllThen(ctx: CatalogContext, catalog: TxnCatalog): Steps<void> {
+  const now = privilegesOfRole(ctx.roles, ctx.settings.config.user.oid);
+  if (now.isSuperuser || !now.hasPrivilegesOf(READ_ALL_DATA)) return;
+  const past = yield* catalog.pastRoles();
+  if (!past.isAdmitted || !privilegesThen(past, now).hasPrivilegesOf(READ_ALL_DATA))
+    throw deniedThen(past, permissionDenied('schema', 'pg_catalog'));
 }
 
 function* subscribedTables(

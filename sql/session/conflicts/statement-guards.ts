@@ -14,6 +14,7 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { beginOnlyRun, needsOnlyRun } from './only-run.ts';
 import { protectRerun } from './protect-rerun.ts';
 import { takeTurn } from './table-modes.ts';
+import { useRolesOfSnapshot } from '../run/snapshot-rights.ts';
 
 /** Call this before a statement that may use data. */
 export function beforeStatement(
@@ -23,18 +24,24 @@ export function beforeStatement(
 ): Steps<void> | undefined {
   const needsTurn = traits.dataStatement === undefined && startsTurn(ctx, parsed, traits);
   const mayReadClock = ctx.reruns.clockReader !== undefined;
-  if (!needsTurn && !mayReadClock && !wantsNewerSnapshot(ctx, traits.usesRows)) return undefined;
+  const isPlain = !needsTurn && !mayReadClock && !needsOlderRoles(ctx);
+  if (isPlain && !wantsNewerSnapshot(ctx, traits.usesRows)) return undefined;
   return prepare(ctx, traits, needsTurn);
 }
 
 function* prepare(ctx: SessionContext, traits: StatementTraits, needsTurn: boolean): Steps<void> {
   if (needsTurn) yield* takeTurn(ctx, []);
   if (wantsNewerSnapshot(ctx, traits.usesRows)) yield* tryNewerSnapshot(must(ctx.block));
+  if (needsOlderRoles(ctx)) yield* useRolesOfSnapshot(ctx, must(ctx.block));
   const { clockReader, isDue } = ctx.reruns;
   if (clockReader === undefined || !isDue) return;
   must(ctx.statement).noWaitTableIds = clockReader.noWaitTableIds;
   ctx.ensureBlock();
   yield* protectRerun(ctx);
+}
+
+function needsOlderRoles({ block }: SessionContext): boolean {
+  return block !== undefined && block.catalog.hasOlderRoles && !block.catalog.isAtSnapshot;
 }
 
 /** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */

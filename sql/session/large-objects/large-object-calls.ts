@@ -20,6 +20,7 @@ import type { PrivilegeLookups } from '../../pg-catalog/lookups/privilege-lookup
 import type { SessionContext } from '../state/session-context.ts';
 import { OpenObjects, type OpenObject } from './open-objects.ts';
 import { ensureStore, existingStore, unusedOid } from './session-store.ts';
+import { privilegesThen } from '../../catalog/roles/past-privileges.ts';
 
 const INV_WRITE = 0x20000;
 const INV_READ = 0x40000;
@@ -215,10 +216,18 @@ function* requirePrivileges(
 ): Steps<void> {
   const privileges = yield* userPrivileges(ctx);
   if (privileges === undefined) return;
-  const allows = (version: LargeObject): boolean =>
-    letters.every((letter) => privileges.has('L', version, letter));
-  const now = ctx.block?.asOf === undefined ? object : yield* currentVersion(ctx, object.oid);
-  if (allows(object) && (now === undefined ? privileges.owns(object) : allows(now))) return;
+  const allows = (role: RolePrivileges, version: LargeObject): boolean =>
+    letters.every((letter) => role.has('L', version, letter));
+  const { block } = ctx;
+  if (block?.asOf === undefined) {
+    if (allows(privileges, object)) return;
+  } else {
+    const past = yield* block.catalog.pastRoles();
+    const now = yield* currentVersion(ctx, object.oid);
+    const wasAllowed = past.isAdmitted && allows(privilegesThen(past, privileges), object);
+    if (wasAllowed && (now === undefined ? privileges.owns(object) : allows(privileges, now)))
+      return;
+  }
   throw permissionDenied('large object', String(object.oid));
 }
 

@@ -68,6 +68,7 @@ import type { SessionRoutines, EventFiring } from './session-routines.ts';
 import { afterCall, beforeCall } from '../conflicts/rule-enforcement.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { requirePastExecute } from '../run/snapshot-rights.ts';
 
 const DEPTH_MAX = 1000;
 /** Number of nested calls that share one JavaScript stack. Deeper calls continue on a fresh stack. */
@@ -209,6 +210,8 @@ export class RoutineRunner implements SessionRoutines {
     // Without an ACL, every role has EXECUTE. A native function checks no table privileges, so its role must exist.
     if (routine.acl !== undefined || routine.language === 'internal')
       yield* this.#requireExecutePrivilege(routine);
+    if (this.#block.asOf !== undefined)
+      yield* requirePastExecute(this.#ctx, this.#block.catalog, routine);
     if (routine.language === 'internal') {
       if (!this.inserts.isEmpty) yield* this.inserts.write();
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();

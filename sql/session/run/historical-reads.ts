@@ -4,7 +4,7 @@
  * is serialized, and cannot make it abort.
  *
  * The current schema is tried first, because it is cached and has usually not changed. The historical schema is read
- * only if a schema fence reports a mismatch, or if a name no longer resolves.
+ * only if a schema fence reports a mismatch, if a name no longer resolves, or for the privileges of that time.
  */
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
@@ -17,6 +17,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import { openSystemRows } from '../catalog/system-rows.ts';
 import { type AsOfSource, asOfTimestamp } from './as-of-time.ts';
 import { IS_MISSING } from './newer-snapshot.ts';
+import { lacksPastChecks } from './snapshot-rights.ts';
 
 /** The transaction and catalog of one AS OF SYSTEM TIME clause. */
 export interface HistoricalRead {
@@ -28,8 +29,10 @@ export interface HistoricalRead {
 export class HistoricalReads {
   /** One entry per clause, in the order of the clauses. */
   readonly all: readonly HistoricalRead[];
+  readonly #ctx: SessionContext;
 
   constructor(ctx: SessionContext, clauses: readonly AsOf[], source: AsOfSource) {
+    this.#ctx = ctx;
     const { kv, catalogCache } = ctx.shared;
     const { txnMaxBytes } = ctx.settings.config;
     const times = clauses.map((clause) => asOfTimestamp(ctx, clause, source));
@@ -41,11 +44,14 @@ export class HistoricalReads {
   }
 
   /**
-   * Checks that each relation had, at the time being read, the schema that the plan assumes. Returns false if the
-   * statement must be planned again.
+   * Checks that each relation had, at the time being read, the schema and the privileges that the plan assumes.
+   * Returns false if the statement must be planned again.
    */
-  *matchesSchema({ past }: Plan): Steps<boolean> {
-    for (const { asOf, fence, key } of past) {
+  *matchesSchema(plan: Plan): Steps<boolean> {
+    const unchecked = this.all.filter(({ catalog }) => lacksPastChecks(this.#ctx, catalog, plan));
+    for (const { catalog } of unchecked) catalog.useSnapshot();
+    if (unchecked.length > 0) return false;
+    for (const { asOf, fence, key } of plan.past) {
       const { reads, catalog } = this.all[asOf] ?? {};
       try {
         yield* wait(reads?.get(key, fence));

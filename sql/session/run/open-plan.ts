@@ -36,6 +36,7 @@ import {
 } from '../conflicts/copies.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
 import { beginOnlyRun, needsOnlyRun } from '../conflicts/only-run.ts';
+import { requirePastChecks, requirePastExecute } from './snapshot-rights.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -72,6 +73,7 @@ export function openPlan(
 /** Tells the statement and its transaction what the plan is about to do. */
 export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = false): void {
   ctx.rights.notePlan(plan, isSuspending);
+  if (ctx.block?.asOf !== undefined) requirePastChecks(ctx, ctx.block.catalog, plan);
   const facts = ctx.statement?.facts;
   if (facts !== undefined) facts.hasEffects ||= !plan.isReadOnly || plan.calls !== 'nothing';
   if (ctx.block?.copies !== undefined) notePlanAfterCopy(ctx.block, plan);
@@ -199,7 +201,10 @@ function* errorOf(
 }
 
 function* checkInlined(ctx: SessionContext, { inlined }: Plan): Steps<void> {
-  for (const routine of inlined) yield* ctx.routines.checkSchemaFence(routine);
+  for (const routine of inlined) {
+    yield* ctx.routines.checkSchemaFence(routine);
+    if (ctx.block?.asOf !== undefined) yield* requirePastExecute(ctx, ctx.block.catalog, routine);
+  }
 }
 
 /**

@@ -6,7 +6,7 @@
  *
  * Without a new mark, each check is one comparison.
  */
-import { RevokedRights } from '../../../base/kv/kv-errors.ts';
+import { ChangedRights } from '../../../base/kv/kv-errors.ts';
 import type { Revocations, RightsCheck } from '../../../base/kv/revocations.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
@@ -118,7 +118,7 @@ export class StatementRights implements RightsCheck {
     const current = await shared.nodeRoles.at(ts, signal);
     if (current.version > this.#first.version && this.#hasLostRights(current)) {
       reached('rights: a statement was planned with revoked rights');
-      throw new RevokedRights();
+      throw new ChangedRights();
     }
     this.#checkedMark = mark;
     this.#checkedTs = ts;

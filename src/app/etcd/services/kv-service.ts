@@ -19,6 +19,9 @@ import { run } from '../../../../base/steps.ts';
 import type { Headed } from '../etcd-api.ts';
 import { translated } from './service-errors.ts';
 import type { Caller, StoreHost } from './store-host.ts';
+import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
+import type { KeyReads } from '../../../../sql/coord/keys/key-reads.ts';
+import type { MaybePromise } from '../../../../base/maybe-promise.ts';
 
 const NONE: readonly never[] = [];
 
@@ -32,7 +35,10 @@ export class KvService {
   range(request: RangeRequest, caller: Caller): Promise<RangeResponse> {
     return this.#host.call(caller, 'r', ({ reads }) => {
       requireKey(request);
-      return reads.range(request, caller);
+      if (request.revision <= 0) return reads.range(request, caller);
+      return this.#requirePastReads([request], reads, caller).then(() =>
+        reads.range(request, caller),
+      );
     });
   }
 
@@ -56,9 +62,30 @@ export class KvService {
     }
     const { reads, puts, deletes } = summary;
     const privileges = (reads ? 'r' : '') + (puts ? 'aw' : '') + (deletes ? 'd' : '');
-    return this.#host.write(caller, privileges, ({ writes }, rights) =>
-      run(writes.txn(request, summary, caller, rights)),
-    );
+    return this.#host.write(caller, privileges, (store, rights) => {
+      const write = (): MaybePromise<TxnResponse> =>
+        run(store.writes.txn(request, summary, caller, rights));
+      return summary.readsPast
+        ? this.#requirePastReads(rangesOf(request), store.reads, caller).then(write)
+        : write();
+    });
+  }
+
+  async #requirePastReads(
+    ranges: readonly RangeRequest[],
+    reads: KeyReads,
+    caller: Caller,
+  ): Promise<void> {
+    for (const revision of new Set(ranges.map((range) => range.revision))) {
+      if (revision <= 0) continue;
+      try {
+        await this.#host.requirePastRead(caller, reads.history.timestampOf(revision));
+      } catch (error) {
+        // The newest revision is the present, however long ago it was written.
+        if (!(error instanceof Compacted) || revision < (await reads.position()).revision)
+          throw error;
+      }
+    }
   }
 
   /** Runs a transaction of the node itself, without a check of privileges. */
@@ -74,4 +101,11 @@ export class KvService {
       header: { revision: await run(writes.compact(revision, caller, rights)) },
     }));
   }
+}
+
+/** Returns the ranges of both branches. */
+function rangesOf({ success, failure }: KeyTxn): RangeRequest[] {
+  return [...success, ...failure].flatMap(({ requestRange, requestTxn }) =>
+    requestTxn === undefined ? (requestRange ?? []) : rangesOf(requestTxn),
+  );
 }

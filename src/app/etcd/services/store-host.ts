@@ -26,6 +26,8 @@ import { EtcdError } from '../etcd-error.ts';
 import { permissionDenied, translated } from './service-errors.ts';
 import type { RightsCheck } from '../../../../base/kv/revocations.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
+import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
+import { isTooOld } from '../../../../sql/coord/keys/key-history.ts';
 
 /** How often the node notices a change of the extension or of privileges, while no call or event makes it look. */
 const TICK_MS = 1000;
@@ -174,6 +176,17 @@ export class StoreHost {
     });
   }
 
+  /**
+   * ACCESS-2: fails unless the caller could already read the keys at `ts`. For the caller, the revisions before its
+   * GRANT are compacted. Clients react to that by reading the present.
+   */
+  requirePastRead(caller: Caller, ts: Timestamp): MaybePromise<void> {
+    return thenMaybe(this.#open(), ({ store, version }) => {
+      const answer = this.#ports.catalog.couldRead(version, caller.roleOid, ts, this.signal);
+      return answer === true ? undefined : requireTrue(answer, store, ts);
+    });
+  }
+
   async #retrying<T>(
     memory: Caller['memory'],
     work: (opened: Opened) => MaybePromise<T>,
@@ -280,6 +293,19 @@ export class StoreHost {
       this.#isMaintaining = false;
     }
   }
+}
+
+async function requireTrue(
+  couldRead: MaybePromise<boolean>,
+  { reads }: KeyStore,
+  ts: Timestamp,
+): Promise<void> {
+  try {
+    if (await couldRead) return;
+  } catch (error) {
+    if (!isTooOld(error)) throw error;
+  }
+  throw new Compacted(Math.max(ts, reads.knownRevision) + 1);
 }
 
 function admit(version: KeyCatalogVersion, { roleOid }: Caller, needed: string): KeyRole {

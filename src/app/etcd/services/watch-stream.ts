@@ -137,6 +137,11 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
     });
   }
 
+  checkPast(ts: Timestamp): MaybePromise<void> {
+    const before = this.#host.requirePastRead(this.#caller, (ts - 1) as Timestamp);
+    return thenMaybe(before, () => this.#host.requirePastRead(this.#caller, ts));
+  }
+
   send(response: WatchResponse): void {
     if (this.#isEnded) return;
     this.#highestSent = Math.max(this.#highestSent, response.header.revision);

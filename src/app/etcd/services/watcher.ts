@@ -20,6 +20,7 @@ import { maxTimestamp, TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/
 import type { WatchCreateRequest, WatchResponse } from '../etcd-api.ts';
 import type { KeyStore } from './store-host.ts';
 import { threshold } from '../../../../base/thresholds.ts';
+import { thenMaybe } from '../../../../base/maybe-promise.ts';
 
 /** A response takes further revisions up to this size. It is also the size of a fragment. */
 const RESPONSE_BYTES = threshold('watcher.RESPONSE_BYTES', 2 ** 20, 512);
@@ -37,6 +38,8 @@ export interface WatcherOutput {
   blocker(ts: Timestamp): Promise<void> | undefined;
   /** Fails if the client may no longer read `store`. */
   recheck(store: KeyStore): MaybePromise<void>;
+  /** Fails unless the client could read the keys both before and after the commit at `ts`. */
+  checkPast(ts: Timestamp): MaybePromise<void>;
   send(response: WatchResponse): void;
   onAdvance(watcher: Watcher): void;
   onError(watcher: Watcher, error: unknown): void;
@@ -74,6 +77,8 @@ export class Watcher {
   #at = 0;
   /** What is charged for `#batch` and `#unfinished`, once they have had to wait for the stream. */
   #backlogBytes = 0;
+  /** The last revision for which `checkPast` has had to wait. */
+  #checkedTs: Timestamp | undefined;
   /** The memory of an unfinished revision, and of the next response. */
   readonly #memory: ResponseMemory;
   #isQuiet = true;
@@ -154,12 +159,17 @@ export class Watcher {
         this.#advance((change.ts - 1) as Timestamp);
         const blocker = this.#blocker(change.ts);
         if (blocker !== undefined) return this.#waitWithBacklog(blocker);
-        const check = this.#output.recheck(this.store);
+        const check = this.#output.recheck(this.store) ?? this.#checkPast(change.ts);
         if (isPromise(check)) return this.#hasLargeRevision ? check : this.#waitWithBacklog(check);
         if (!this.#sendNext(changes)) return this.#waitForMemory();
       }
     }
     return undefined;
+  }
+
+  #checkPast(ts: Timestamp): MaybePromise<void> {
+    const checking = ts === this.#checkedTs ? undefined : this.#output.checkPast(ts);
+    return checking && thenMaybe(checking, () => void (this.#checkedTs = ts));
   }
 
   /** Whether memory is reserved for a revision that arrives in several batches. */
