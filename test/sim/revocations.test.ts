@@ -19,6 +19,12 @@ import { nodeId } from '../../base/ids.ts';
 import type { EtcdCall } from '../../src/app/etcd/etcd-api.ts';
 import { put, range, remove, watching } from '../support/etcd-requests.ts';
 import { EtcdSetting, callBy } from './etcd-setting.ts';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
+import { simulate } from '../../src/app/sim/simulation.ts';
+import { privileges } from '../../src/app/sim/workloads/privileges.ts';
+import type { Workload } from '../../src/app/sim/workload.ts';
+import { SchemaInvalidations } from '../../cluster/gateway/schema-invalidations.ts';
 
 const DENIED = '42501';
 const SECRET = 'UPDATE t SET n = 7';
@@ -354,4 +360,25 @@ it('a running query keeps its rights, and a restart of a node aborts nothing', a
   await stage.at.boot(3);
   expect(await stage.world.settle(reading)).toBe('0');
   expect(await bob.run(read(1))).toBe(DENIED);
+});
+
+it('the workload `privileges` fails without revocation marks, and passes with them', async () => {
+  const failureOf = async (broken: Rule | undefined): Promise<string | undefined> => {
+    const lost = vi.spyOn(SchemaInvalidations.prototype, 'broadcast');
+    const whole = privileges();
+    const setUp: Workload['setUp'] = async (client, context) => {
+      await whole.setUp(client, context);
+      lost.mockResolvedValue();
+    };
+    const options = { seed: 3, nodes: 3, faults: [], minutes: 0.05, calmMs: 0, thinkMs: 300 };
+    try {
+      return (
+        await withBroken(broken, () => simulate({ ...options, workloads: [{ ...whole, setUp }] }))
+      ).failure;
+    } finally {
+      lost.mockRestore();
+    }
+  };
+  expect(await failureOf('ACCESS-1')).toMatch(/^privileges: /);
+  expect(await failureOf(undefined)).toBeUndefined();
 });

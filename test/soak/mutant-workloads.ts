@@ -40,6 +40,13 @@ const MOVING = { workloads: [], nodes: 5, reshapes: ['move'] } as const;
 
 /** The seed chooses the workloads and faults for a mutant that is not listed. */
 export const SEARCHES: Partial<Record<Rule, Search>> = {
+  'ACCESS-1': {
+    workloads: ['privileges'],
+    faults: ['one-way cut', 'pair cut', 'stuck link'],
+    nodes: 3,
+    thinkMs: 300,
+    violation: /^privileges: /m,
+  },
   'CLOCK-8': { workloads: TWO, nodes: 3, joining: 7, reshapes: ['move'], violation: ANOMALY },
   'BACKUP-1': {
     workloads: [],

@@ -25,6 +25,7 @@ import type { Failure } from './shrink.ts';
 import { REPETITIONS, SHRINKS_MAX, reportOf, shrink } from './shrink.ts';
 import { FAULTS } from '../../src/app/sim/fault-kinds.ts';
 import { IS_FULL_SIZE } from '../support/property-runs.ts';
+import { privileges } from '../../src/app/sim/workloads/privileges.ts';
 
 export interface SimulatedOptions {
   readonly seed: number;
@@ -136,6 +137,8 @@ async function run(
   const workloads = players.map((rounds, i) =>
     workloadOf(`player${i}`, conditions, rounds, recordings, playMs),
   );
+  // Its changes of the roles invalidate the players' plans, and make their statements check their rights again.
+  if (conditions.hasFaults) workloads.push(privileges());
   const watcher: SimulationOptions['watcher'] = (cluster) => {
     cluster.onStarted.add(({ process }) => process && counters.push(process.env.counters));
     return { onTransaction: () => undefined, onFailure: () => undefined };

@@ -49,6 +49,9 @@ const EXPECTED = ['40001', '40P01', '40003', '55P03', '57P01', '57P03', '58000']
 /** SQLSTATE of a commit whose outcome is unknown. */
 const AMBIGUOUS = '40003';
 
+/** A node finds its sessions by their process ids, for example to tell them of a change of the roles. */
+const LAST_PROCESS_IDS = new WeakMap<SimProcess, number>();
+
 export class SimClient {
   /** Id of the node that hosts this client's session. */
   readonly node: number;
@@ -79,6 +82,8 @@ export class SimClient {
     if (sessions === undefined || process === undefined) {
       throw new ConnectionLost(`node ${nodeId} is down`);
     }
+    const processId = (LAST_PROCESS_IDS.get(process) ?? 0) + 1;
+    LAST_PROCESS_IDS.set(process, processId);
     const fatal: { report?: () => void } = {};
     const opening = new Promise<Session>((resolve, reject) => {
       process.run(() => {
@@ -88,7 +93,7 @@ export class SimClient {
             database,
             parameters: new Map(),
             defaults: cluster.sessionDefaults(),
-            processId: 1,
+            processId,
             onFatal: () => fatal.report?.(),
           })
           .then(resolve, reject);

@@ -160,6 +160,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['rewrites', 0.08],
   ['outbox', 0.05],
   ['documents', 0.08],
+  ['privileges', 0.15],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;

@@ -28,6 +28,7 @@ import { tallies } from './tallies.ts';
 import { tableChanges } from './table-changes.ts';
 import { outbox } from './outbox.ts';
 import { documents } from './documents.ts';
+import { privileges } from './privileges.ts';
 
 /** A seed selects workloads by position, so changing this order changes the run of every seed. */
 export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
@@ -60,4 +61,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   rewrites,
   outbox,
   documents,
+  privileges,
 };
