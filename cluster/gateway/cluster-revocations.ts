@@ -15,9 +15,9 @@ const LATEST_READ = {
 } as const;
 
 export class ClusterRevocations implements Revocations {
-  readonly #services: Pick<TxnServices, 'clock' | 'router' | 'version' | 'usesLeases'>;
+  readonly #services: Pick<TxnServices, 'clock' | 'router' | 'version'>;
 
-  constructor(services: Pick<TxnServices, 'clock' | 'router' | 'version' | 'usesLeases'>) {
+  constructor(services: Pick<TxnServices, 'clock' | 'router' | 'version'>) {
     this.#services = services;
   }
 
@@ -26,11 +26,10 @@ export class ClusterRevocations implements Revocations {
   }
 
   async publish(ts: Timestamp): Promise<void> {
-    const { clock, router, version, usesLeases } = this.#services;
+    const { clock, router, version } = this.#services;
     if (version.current < SAFE_DEFAULTS_VERSION) return;
     clock.revocations.raise(ts);
     await clock.tryPublish(ts);
-    if (!usesLeases) return;
     // A node that leads every range gathers without the acceptors (CLOCK-5), so this request brings it the mark.
     await atKey(router, KEY_MIN, async (range) =>
       unlessMoved(await router.send(range, LATEST_READ, { timeoutMs: REQUEST_TIMEOUT_MS })),

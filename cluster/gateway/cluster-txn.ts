@@ -14,7 +14,7 @@
  */
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
-import { type MaybePromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { type MaybePromise, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
 import { type Key, type Span, KEY_MIN, spanContains } from '../../base/span.ts';
 import { type Timestamp, TS_ZERO } from '../../base/timestamp.ts';
