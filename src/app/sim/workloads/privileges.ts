@@ -1,7 +1,7 @@
 /**
  * Revokes and grants privileges while the affected roles read at every node (ACCESS-1, ACCESS-2). A row holds a secret
- * only from after a REVOKE has returned until before the next GRANT. So its reader must never see a secret, neither in
- * the present nor in the past.
+ * only from after a REVOKE has returned until before the next GRANT. A statement of its reader that begins after that
+ * REVOKE must not see the secret, neither in the present nor in the past.
  */
 import { must } from '../../../../base/assert.ts';
 import type { Random } from '../../../../base/env/env.ts';
@@ -101,7 +101,7 @@ export function privileges(): Workload {
     async step(client, context) {
       const cycle = pick(context.random, cycles);
       const isAdmin = admins.getOrInsert(client, admins.size % ADMIN_EVERY === 0);
-      if (!isAdmin) return readMany(client, cycle.access, context);
+      if (!isAdmin) return readMany(client, cycle, context);
       // A secret follows its REVOKE at once, while a node may still be unaware of it.
       await advance(client, cycle);
       if (cycle.done % 2 === 1) await advance(client, cycle);
@@ -125,7 +125,7 @@ async function advance(client: SimClient, cycle: Cycle): Promise<void> {
   const number = ++cycle.attempts;
   const write = (secret: number | 'NULL'): string =>
     `UPDATE vault_${name}.item SET secret = ${secret} WHERE id = 1`;
-  const text = must([revoke, write(number), write('NULL'), grant][cycle.done % 4]);
+  const text = must([revoke, write(cycle.done), write('NULL'), grant][cycle.done % 4]);
   const { kind } = await client.transaction(async () => {
     const claimed = await client.query(
       `UPDATE vault_attempt SET number = ${number} WHERE name = '${name}' AND number < ${number} RETURNING 1`,
@@ -136,12 +136,9 @@ async function advance(client: SimClient, cycle: Cycle): Promise<void> {
   cycle.isBusy = false;
 }
 
-async function readMany(
-  client: SimClient,
-  { name }: Access,
-  context: WorkloadContext,
-): Promise<void> {
+async function readMany(client: SimClient, cycle: Cycle, context: WorkloadContext): Promise<void> {
   const { random } = context;
+  const { name } = cycle.access;
   const switched = await client.single(`SET SESSION AUTHORIZATION reader_${name}`);
   if (switched.kind !== 'ok') return;
   const select = `SELECT secret FROM vault_${name}.item`;
@@ -158,9 +155,11 @@ async function readMany(
     ]);
     // A role that is a superuser again may read any time.
     if (text === past && name === 'super') continue;
+    // A secret is the number of statements that had returned before it was written, including its REVOKE.
+    const doneBefore = cycle.done;
     const found = await client.single(text, text === past ? DENIED_IN_PAST : DENIED);
     const secret = found.kind === 'ok' ? (found.value.rows[0]?.[0] ?? null) : null;
-    if (secret !== null)
+    if (secret !== null && Number(secret) <= doneBefore)
       context.fail(
         `privileges: at node ${client.node}, ${text} returned secret ${secret}, written after a REVOKE`,
       );
