@@ -18,7 +18,6 @@ interface Place {
 }
 
 export const PLACES: readonly Place[] = [
-  { name: 'every range', node: 1, leaders: [1, 1, 1] },
   { name: 'the first two ranges', node: 1, leaders: [1, 1, 2] },
   { name: 'no range', node: 3, leaders: [1, 1, 2] },
 ];

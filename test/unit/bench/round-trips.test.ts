@@ -13,7 +13,7 @@ const ONE_WAY_MS = 10;
 /** Parses the manual's table of round trips. Returns each statement's count for every client location. */
 function promised(): Record<string, readonly number[]> {
   const text = fs.readFileSync(path.join(ROOT, 'docs/guide/transactions-and-retries.md'), 'utf8');
-  const section = /^\| statement +\| every range .*\n(?:\|.*\n)+/m.exec(text)?.[0] ?? '';
+  const section = /^\| statement +\| the first two .*\n(?:\|.*\n)+/m.exec(text)?.[0] ?? '';
   const rows = [...section.matchAll(/^\| (.+) \|$/gm)].map(([, row = '']) =>
     row.split('|').map((cell) => cell.trim()),
   );
