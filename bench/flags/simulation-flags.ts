@@ -84,6 +84,7 @@ export const SCALE_FLAGS = {
       'For each size above three, also measure the layout that placement finds within five simulated minutes after the nodes have joined.',
   },
   without: names('Shortcuts to switch off in the simulated nodes.', 'none'),
+  leases: { description: 'Run the nodes with `--reads lease`.' },
   chart: text('file', 'Also draw the rates, as an SVG file.'),
   calibrate: {
     description:

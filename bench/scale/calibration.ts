@@ -46,7 +46,8 @@ export async function calibrate(
     const times = { seconds: options.seconds, warmUpSeconds: options.warmUpSeconds * nodes };
     const load = { ...times, clients: options.clientsPerNode * nodes, retriesMax: RETRIES_MAX };
     await withRunner(flags, async (runner) => {
-      const target = await runner.quorate({ nodes, flags: ['--auto-split', 'off'] });
+      const reads = ['--reads', options.usesLeases === true ? 'lease' : 'quorum'];
+      const target = await runner.quorate({ nodes, flags: ['--auto-split', 'off', ...reads] });
       await withSession(target, (session) => data.load(session, partsOf(nodes), 'plain'));
       for (const [scenario, sample] of samples) {
         const workload: Workload = {

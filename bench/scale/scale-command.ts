@@ -46,6 +46,7 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
     seconds,
     warmUpSeconds,
     shortcutsOff,
+    usesLeases: flags.leases,
     latency: latencyOf(flags),
   };
   const charts: Chart[] = [];
