@@ -274,6 +274,10 @@ function looksUpNamesItself(scalar: Scalar): boolean {
   );
 }
 
+export function mayChangeSetting(scalar: Scalar): boolean {
+  return someScalar(scalar, isSettingChange);
+}
+
 export function isSettingChange(scalar: Scalar): boolean {
   return scalar.kind === 'call' && ['set_config', 'set_limit'].includes(scalar.fn.name);
 }

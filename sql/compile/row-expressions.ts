@@ -9,9 +9,8 @@ import {
   routinesCalledBy,
   hasSubquery,
   isImmutable,
-  isSettingChange,
+  mayChangeSetting,
   mayWait,
-  someScalar,
   rewriteScalar,
 } from '../algebra/walk.ts';
 import type { Scalar, ColumnId } from '../algebra/scalar.ts';
@@ -232,7 +231,7 @@ export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types, collatio
   return {
     isImmutable: isImmutable(scalar),
     asksForNames: looksUpObjectNames(scalar),
-    mayWait: mayWait(scalar) || someScalar(scalar, isSettingChange),
+    mayWait: mayWait(scalar) || mayChangeSetting(scalar),
     routine: preferVolatile(routinesCalledBy(scalar)),
     test: (given, ctx) => compiled([given], frameOf(ctx)),
   };

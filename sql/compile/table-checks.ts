@@ -1,11 +1,10 @@
 /** Compiles the CHECK constraints of a table, once for each version of its descriptor. */
 import {
   isImmutable,
-  isSettingChange,
+  mayChangeSetting,
   looksUpObjectNames,
   mayWait,
   seesOwnWrites,
-  someScalar,
 } from '../algebra/walk.ts';
 import type { CheckDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -60,8 +59,7 @@ export function checkOf(table: TableDescriptor, check: CheckDescriptor): TableCh
       'check constraints',
     );
     const { scalar } = bound;
-    const needsSession =
-      mayWait(scalar) || looksUpObjectNames(scalar) || someScalar(scalar, isSettingChange);
+    const needsSession = mayWait(scalar) || looksUpObjectNames(scalar) || mayChangeSetting(scalar);
     const isSettled = check.isNotValidated !== true && !needsSession && isImmutable(scalar);
     const ordinals = ordinalsUsedBy(bound);
     const seesWrites = seesOwnWrites(scalar);

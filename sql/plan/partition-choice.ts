@@ -15,7 +15,7 @@ import {
   columnsIn,
   hasSubquery,
   isImmutable,
-  isSettingChange,
+  mayChangeSetting,
   mapInputs,
   mapScalars,
   mayWait,
@@ -168,7 +168,7 @@ function usesOf(ctx: BindContext, root: Rel): ReadonlyMap<Member, readonly Table
     ctx.views.length === 0 &&
     ctx.isWithoutRoutines &&
     !mentionsCtid(ctx.text) &&
-    !someInRel(root, isSettingChange);
+    !someInRel(root, mayChangeSetting);
   return isPlain ? uses : new Map();
 }
 

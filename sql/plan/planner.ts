@@ -12,7 +12,7 @@ import type { Change } from '../algebra/change.ts';
 import type { ChangeRel, Rel, RelColumn, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import {
-  isSettingChange,
+  mayChangeSetting,
   looksUpObjectNames,
   mayWait,
   relsIn,
@@ -264,7 +264,7 @@ function* planQuery(
   const { views, viewsOfPolicies, unreadTables } = ctx;
   const unread = { views, viewsOfPolicies, unreadTables };
   const tables = tablesIn(bound);
-  const changesSettings = someInRel(rel, isSettingChange);
+  const changesSettings = someInRel(rel, mayChangeSetting);
   const isPlain =
     !needsNames &&
     !changesSettings &&
@@ -585,7 +585,7 @@ function* planChange(
     },
     uses,
   );
-  const changesSettings = someInRel(rel, isSettingChange);
+  const changesSettings = someInRel(rel, mayChangeSetting);
   const rows = returning === undefined ? 0 : node.source.rows;
   const root = { ...node, rows, subplans, children: [node.source] };
   const outline = new PlanOutline(root, partitions !== undefined);

@@ -57,7 +57,7 @@ export function commandTagPrefix(kind: RowChange['kind'] | 'merge'): string {
   return kind === 'insert' || kind === 'upsert' ? 'INSERT 0' : kind.toUpperCase();
 }
 
-/** A volatile function such as `set_config` could keep a number that it gets as an argument. */
+/** A volatile function such as `setseed` could keep a number that it gets as an argument. */
 function mayKeepNumber(part: Scalar): boolean {
   return part.kind === 'call' && part.fn.volatility === 'volatile' && part.args.some(mayWait);
 }

@@ -11,7 +11,7 @@ import { mentionsCtid } from '../../algebra/ctid.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import {
   columnsIn,
-  isSettingChange,
+  mayChangeSetting,
   looksUpObjectNames,
   mayWait,
   relsIn,
@@ -109,7 +109,7 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
   if (table && isTemporary(table)) return 'temporary';
   if (!ctx.isWithoutRoutines) return 'routine';
   if (mayWaitIn(rel, source, change)) return 'waits';
-  if (someInRel(rel, looksUpObjectNames) || someInRel(rel, isSettingChange)) return 'session';
+  if (someInRel(rel, looksUpObjectNames) || someInRel(rel, mayChangeSetting)) return 'session';
   const keyColumn = change?.kind === 'insert' ? change.keyColumn : scan?.keyColumn;
   const used = new Set<ColumnId>();
   for (const each of [...source.conditions, ...source.outputs, ...overRow(change)])
