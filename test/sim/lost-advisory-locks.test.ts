@@ -19,6 +19,7 @@ import { type Client, Setting } from './setting.ts';
 const RTT_MS = 20;
 const LOCK = 'SELECT pg_advisory_lock(1)';
 const SHARE = 'SELECT pg_advisory_lock_shared(1)';
+const UNLOCK = 'SELECT pg_advisory_unlock(1)';
 const TRY = 'SELECT pg_try_advisory_xact_lock(1)';
 const UNANNOUNCED = { shortcutsOff: ['announced-locks'] } as const;
 const INSERT = 'INSERT INTO t VALUES (5, 1)';
@@ -36,6 +37,10 @@ const WRITES: Record<string, Write> = {
   'a large transaction': [
     `INSERT INTO t SELECT g, 1, repeat(md5(g::text), 60) FROM generate_series(1000, 2000) g`,
   ],
+  'a block that unlocks before its end': ['BEGIN', UPDATE, UNLOCK, 'COMMIT'],
+  'a message that ends with the unlock': [`${UPDATE}; SELECT pg_advisory_unlock_all()`],
+  'a routine that unlocks': [`DO $$ BEGIN ${INSERT}; PERFORM pg_advisory_unlock(1); END $$`],
+  'a statement that unlocks': [`${UPDATE} RETURNING pg_advisory_unlock(1)`],
   'a schema change': ['ALTER TABLE t ALTER n TYPE bigint USING n + 1'],
   COPY: async ({ session }) => {
     const sink = new CollectingSink(() => session.format());
@@ -99,7 +104,7 @@ describe.each([
   it.each([
     [[SHARE], [UPDATE]],
     [[SHARE, LOCK], [UPDATE]],
-    [[LOCK, SHARE, 'SELECT pg_advisory_unlock(1)'], [UPDATE]],
+    [[LOCK, SHARE, UNLOCK], [UPDATE]],
     [['BEGIN', 'SELECT pg_advisory_xact_lock(1)', UPDATE], ['COMMIT']],
     [['BEGIN', UPDATE, 'SELECT pg_advisory_xact_lock_shared(1)'], ['COMMIT']],
   ])('that holds after %s', async (locks, write) => {
@@ -108,7 +113,7 @@ describe.each([
   });
 
   it('a session that has released its lock commits', async () => {
-    expect(await writeUnder([LOCK, 'SELECT pg_advisory_unlock(1)'], [UPDATE], false)).toEqual(KEPT);
+    expect(await writeUnder([LOCK, UNLOCK], [UPDATE], false)).toEqual(KEPT);
     const records = await at.world.settle(must(at.cluster.kv(at.leader)).listAdvisoryLocks());
     expect(records).toEqual([]);
   });
@@ -236,7 +241,7 @@ describe('a delayed commit', () => {
     const { stage, holder, next, committing } = await withDelayedCommit();
     const answerVotes = stage.holdRequests(({ kind }) => kind === 'vote');
     expect(await stage.world.settle(committing)).toBe('40003');
-    expect(await holder.run('SELECT pg_advisory_unlock(1)')).toBe('t');
+    expect(await holder.run(UNLOCK)).toBe('t');
     expect(await next.run(TRY)).toBe('f');
     answerVotes();
     await next.run(LOCK);

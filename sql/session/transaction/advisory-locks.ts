@@ -50,7 +50,11 @@ interface LockingSession {
   readonly block:
     | {
         hasNewAdvisoryLock: boolean;
-        readonly txn: Pick<SessionTxn, 'snapshotTs' | 'confirmLocks' | 'hasUsedTables'>;
+        readonly hasOpenedChange: boolean;
+        readonly txn: Pick<
+          SessionTxn,
+          'snapshotTs' | 'confirmLocks' | 'hasUsedTables' | 'hasWrites'
+        >;
       }
     | undefined;
   warn(sqlState: SqlState, message: string): void;
@@ -132,20 +136,14 @@ export class AdvisoryLocks implements AdvisoryHooks {
         this.#ctx.warn(SQLSTATE.WARNING, message);
         return false;
       },
-      later: () => {
-        this.#drop(name, strength, 'session');
-        return this.#released();
-      },
+      later: () => this.#release(() => this.#drop(name, strength, 'session')),
     });
   }
 
   unlockAll(): void {
     this.#once('unlock all', {
       now: () => (this.isInUse ? undefined : true),
-      later: () => {
-        this.releaseSessionLocks();
-        return this.#released();
-      },
+      later: () => this.#release(() => this.releaseSessionLocks()),
     });
   }
 
@@ -210,7 +208,14 @@ export class AdvisoryLocks implements AdvisoryHooks {
     return this.#pendingReleases;
   }
 
-  *#released(): Steps<boolean> {
+  /** ADVISORY-4: a commit cannot verify a lock that its transaction has released after writing under it. */
+  *#release(drop: () => void): Steps<boolean> {
+    const { block, shared } = this.#ctx;
+    if (block !== undefined && (block.hasOpenedChange || block.txn.hasWrites)) {
+      const lost = yield* wait(shared.kv.verifyAdvisoryLocks(this.group));
+      if (lost !== undefined) throw lost;
+    }
+    drop();
     yield* wait(this.#pendingReleases);
     return true;
   }
