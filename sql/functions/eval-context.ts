@@ -29,6 +29,8 @@ import type { Collation } from '../types/text/collation.ts';
 export interface NamedTable {
   readonly id: number;
   readonly name: string;
+  /** The id of the primary index, which TRUNCATE and a rewrite replace. */
+  readonly primaryId: number;
 }
 
 export type BackendSignal = 'cancel' | 'terminate';

@@ -161,7 +161,8 @@ function keyOf({ table, columns }: ScanRel): readonly RelColumn[] {
 
 /** Builds the condition that a scanned row is the cursor's current row. */
 export function isCurrentRow(scan: ScanRel, cursor: string): Scalar {
-  const { id, name } = scan.table;
+  const { id, name, primary } = scan.table;
+  const table = { id, name, primaryId: primary.id };
   if (scan.tree !== undefined) {
     const message = 'WHERE CURRENT OF on a table with partitions or children is not supported';
     throw notSupported(message, 'Select the row by its primary key instead.');
@@ -178,7 +179,7 @@ export function isCurrentRow(scan: ScanRel, cursor: string): Scalar {
         resultType: type,
         isStrict: true,
         volatility: 'stable',
-        impl: (_args, ctx) => ctx.currentRow(cursor, { id, name })[i] ?? null,
+        impl: (_args, ctx) => ctx.currentRow(cursor, table)[i] ?? null,
       },
     };
     const [plain, collation] = [resolveBinary('=', type, type), activeCollation(type)];

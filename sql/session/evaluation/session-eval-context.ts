@@ -406,7 +406,8 @@ export class SessionEvalContext implements EvalContext {
 
   currentRow(cursor: string, table: NamedTable): readonly Datum[] {
     const { portals, block } = this.#ctx;
-    return portals.currentRow(cursor, table, (key) => block?.txn.wrote(key) === true);
+    const wrote = (key: Key): boolean => block?.txn.wrote(key) === true;
+    return portals.currentRow(cursor, table, wrote, block?.catalog.hasChanged === true);
   }
 
   get queryText(): string {

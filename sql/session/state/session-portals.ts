@@ -99,7 +99,12 @@ export class SessionPortals {
    * Returns the key of the row of `table` that the cursor is on, for WHERE CURRENT OF. It is empty if the row has been
    * deleted. `wrote` tells whether the transaction may have written a key.
    */
-  currentRow(name: string, table: NamedTable, wrote: (key: Key) => boolean): readonly Datum[] {
+  currentRow(
+    name: string,
+    table: NamedTable,
+    wrote: (key: Key) => boolean,
+    hasChangedSchema: boolean,
+  ): readonly Datum[] {
     const portal = this.mustGet(name);
     const { cursor, keys, isOfTransaction } = portal;
     const fail = (what: string): SqlError =>
@@ -117,6 +122,9 @@ export class SessionPortals {
           : `is not a simply updatable scan of table "${table.name}"`,
       );
     }
+    // The key may now belong to another row. A rewrite by another transaction causes a conflict instead.
+    if (hasChangedSchema && key.table.primary.id !== table.primaryId)
+      throw fail(`was opened before table "${table.name}" was truncated or rewritten`);
     const row = cursor?.current;
     if (row === undefined) throw fail('is not positioned on a row');
     const read = key.slots.map((slot) => row[slot] ?? null);
