@@ -23,6 +23,7 @@ export const FOLD_CONTEXT: EvalContext = {
     // Called only to validate a literal. The real OID is looked up when the expression runs.
     oidOf: () => 0,
     find: noSession,
+    withoutSearchPath: noSession,
     isVisible: noSession,
     partitions: { key: noSession, bound: noSession, constraint: noSession, node: noSession },
     typeOfText: noSession,

@@ -70,6 +70,8 @@ export interface ObjectIdentity {
 export interface CatalogLookups extends ObjectNames {
   /** Looks up an OID by name like `oidOf`, but returns undefined instead of throwing if there is no such object. */
   find(type: number, name: string): number | undefined;
+  /** Returns names that are qualified as for an empty search path. */
+  withoutSearchPath(): ObjectNames;
   /** Whether the search path finds the relation by its unqualified name. */
   isVisible(relation: number): boolean | null;
   /** Resolves a type name with its modifier, such as `varchar(10)[]`. */

@@ -72,6 +72,7 @@ import {
   storedForm,
   withBuiltInOids,
   withFixedLiterals,
+  withQualifiedObjects,
   withoutLiteralCasts,
 } from './fixed-literals.ts';
 import { resolveBody } from './standard-body.ts';
@@ -191,7 +192,13 @@ export class ConstantPlanner {
     };
     return {
       defaultSql: (expr, column, type, named = [], use = 'DEFAULT expressions') =>
-        defaultSql(expr, { name: column, type }, { text, evalContext }, [type, ...named], use),
+        defaultSql(
+          expr,
+          { name: column, type },
+          { text, evalContext, writer },
+          [type, ...named],
+          use,
+        ),
       checkSql: (expr, table, isNew = false) => {
         const { ctx } = bindRow(
           table,
@@ -199,7 +206,14 @@ export class ConstantPlanner {
           source,
           'check constraints',
         );
-        const fixed = isNew ? withFixedLiterals(expr, ctx, evalContext, RELATIVE_TIME) : expr;
+        const fixed = isNew
+          ? withFixedLiterals(
+              withQualifiedObjects(expr, ctx, writer),
+              ctx,
+              evalContext,
+              RELATIVE_TIME,
+            )
+          : expr;
         return withOwnReferences(printExpression(toStore(fixed, table)), table);
       },
       generatedSql: (written, table, column) => {
@@ -476,7 +490,15 @@ const builtInDefaults = new ProcessCache<string>();
 function defaultSql(
   expr: Expr,
   column: NamedType,
-  { text, evalContext }: { readonly text: string; readonly evalContext: EvalContext },
+  {
+    text,
+    evalContext,
+    writer,
+  }: {
+    readonly text: string;
+    readonly evalContext: EvalContext;
+    readonly writer: EvalContext | undefined;
+  },
   types: readonly Embedded[],
   use: ValueUse,
 ): string {
@@ -493,7 +515,9 @@ function defaultSql(
     throw ctx.refused(`cannot use column reference in ${place} expression`, expr.position);
   }
   bindDefaultIn(ctx, withUserCalls(expr, types), column, use);
-  const fixed = withFixedLiterals(expr, ctx, evalContext, RELATIVE_TIME);
+  // A partition bound is evaluated at once.
+  const qualified = use === 'partition bound' ? expr : withQualifiedObjects(expr, ctx, writer);
+  const fixed = withFixedLiterals(qualified, ctx, evalContext, RELATIVE_TIME);
   const sql = printExpression(withOperatorSchemas(withTypeSchemas(fixed, types), types));
   if (key !== false && ctx.sessionLiterals === undefined) builtInDefaults.set(key, sql);
   return sql;

@@ -14,7 +14,7 @@ import { typeReplacer } from '../types/user-types.ts';
 import { withTypeSchemas, withUserCalls } from '../binder/type-schemas.ts';
 import { withTypeRenamed } from './renamed-types.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
-import { withFixedLiterals } from './fixed-literals.ts';
+import { withFixedLiterals, withQualifiedObjects } from './fixed-literals.ts';
 import { RELATIVE_TIME } from '../binder/expressions/stored-literals.ts';
 
 /**
@@ -31,7 +31,12 @@ export function domainCheckSql(
   let fixed: Expr;
   try {
     const { ctx } = bindDomainCondition(base, withUserCalls(expr, types), source, types);
-    fixed = withFixedLiterals(expr, ctx, evalContext, RELATIVE_TIME);
+    fixed = withFixedLiterals(
+      withQualifiedObjects(expr, ctx, evalContext),
+      ctx,
+      evalContext,
+      RELATIVE_TIME,
+    );
   } catch (error) {
     throw error instanceof SqlError ? error.withoutPosition() : error;
   }

@@ -1,6 +1,7 @@
 /** Fixes the values of literals when an expression is stored, so that they do not depend on later sessions. */
 import type { BindContext } from '../binder/bind-context.ts';
 import { isFixedText } from '../binder/expressions/coerce.ts';
+import { isReg, withNames } from '../binder/named-oids.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -9,7 +10,7 @@ import type { RowStatement } from '../parser/ast/ast-change.ts';
 import type { Expr, Query } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { quoteLiteral } from '../parser/print/print.ts';
-import type { ArrayValue } from '../types/datum.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { decodeText, encodeText } from '../types/text-format.ts';
@@ -18,7 +19,7 @@ import { mapChildren } from './renamed-types.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { rewriteScalar } from '../algebra/walk.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
-import { REGROLE, containsObjectNames } from '../types/sql-type.ts';
+import { REGCLASS, REGROLE, containsObjectNames } from '../types/sql-type.ts';
 import { must } from '../../base/assert.ts';
 import { pathOfRoutines } from '../catalog/temporary/temporary-ids.ts';
 
@@ -63,7 +64,44 @@ export function storedForm<T extends Query | RowStatement | Expr>(
   if (writer === undefined) return qualified;
   // A dump is loaded with an empty search path. That of an earlier release may name an object before it creates it.
   if (pathOfRoutines(ctx.catalog.searchPath ?? []).length > 0) checkObjectNames(ctx, writer);
-  return withFixedLiterals(qualified, ctx, writer);
+  return withFixedLiterals(withQualifiedObjects(qualified, ctx, writer), ctx, writer);
+}
+
+/**
+ * Qualifies the names in the literals that are resolved at run time, such as `'mood'::regtype` in a check, so that they
+ * do not depend on the search path. A literal with an unknown name remains. May throw `EvaluationWait`.
+ */
+export function withQualifiedObjects<T extends Query | RowStatement | Expr>(
+  expr: T,
+  ctx: BindContext,
+  writer: EvalContext | undefined,
+): T {
+  const literals =
+    ctx.sessionLiterals?.filter(({ type, value }) => usesSearchPath(type, value)) ?? [];
+  if (writer === undefined || literals.length === 0) return expr;
+  const types = new Map(literals.map(({ position, type }) => [position, type]));
+  const names = writer.objectNames.withoutSearchPath();
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    const part = node as Expr;
+    if (part.kind !== 'string') return mapChildren(node, change);
+    const type = types.get(part.position);
+    if (type === undefined) return part;
+    try {
+      const named = withNames(type, decodeText(type, part.value, writer), names);
+      return { ...part, value: encodeText(type, named, FOLD_CONTEXT) };
+    } catch (error) {
+      if (error instanceof SqlError) return part;
+      throw error;
+    }
+  };
+  return change(expr) as T;
+}
+
+/** A lookup reads the whole catalog, so the qualified name in each `nextval('public.s')` must not need one. */
+function usesSearchPath(type: SqlType, value: Datum): boolean {
+  if (typeof value !== 'string' || !isReg(type)) return false;
+  return type.oid !== REGCLASS.oid || !value.includes('.');
 }
 
 /** Reports why the binder could not resolve a literal such as `'mood'::regtype`. May throw `EvaluationWait`. */

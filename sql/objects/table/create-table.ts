@@ -17,6 +17,7 @@ import { NO_TYPES, resolveTypeName, serialType } from '../../catalog/types/type-
 import { withQualifiedStrings } from '../../ddl/names/relation-literals.ts';
 import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
 import type {
   CheckConstraint,
   ColumnConstraint,
@@ -456,11 +457,8 @@ export function* bindCheck(
   yield* editor.ports.yieldIfDue();
   const types = yield* typesNamedIn(editor, expr, builder.columns);
   const qualified = yield* withQualifiedStrings(editor, expr);
-  const sql = editor.ports.expressions.checkSql(
-    qualified,
-    withEmbeddedTypes(builder.finish(), types),
-    true,
-  );
+  const table = withEmbeddedTypes(builder.finish(), types);
+  const sql = yield* evaluating(() => editor.ports.expressions.checkSql(qualified, table, true));
   return { sql, types };
 }
 

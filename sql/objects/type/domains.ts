@@ -7,6 +7,7 @@ import { descriptorsEmbedding } from '../../ddl/dependency-graph.ts';
 import { qualifiedDefault, withQualifiedStrings } from '../../ddl/names/relation-literals.ts';
 import { SqlError, datatypeMismatch, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { CheckConstraint, ColumnConstraint } from '../../parser/ast/ast-schema.ts';
 import type { DomainChange, WrittenDomain } from '../../parser/ast/ast-types.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
@@ -72,7 +73,9 @@ function* withDefault(
   const defaultTypes = yield* typesNamedIn(editor, expr);
   const linked = yield* qualifiedDefault(editor, expr, domain.base);
   const { expressions } = editor.ports;
-  const defaultSql = expressions.defaultSql(linked, name, domain.base, defaultTypes);
+  const defaultSql = yield* evaluating(() =>
+    expressions.defaultSql(linked, name, domain.base, defaultTypes),
+  );
   return { ...domain, defaultSql, defaultTypes };
 }
 
@@ -92,7 +95,9 @@ function* withCheck(
   const name = given ?? chooseName({ table: domainName, columns: [], label: 'check' }, taken);
   const types = yield* typesNamedIn(editor, expr, [{ name: 'value', type: domain.base }]);
   const qualified = yield* withQualifiedStrings(editor, expr);
-  const sql = editor.ports.expressions.domainCheckSql(qualified, domain.base, types);
+  const sql = yield* evaluating(() =>
+    editor.ports.expressions.domainCheckSql(qualified, domain.base, types),
+  );
   const oid = yield* editor.newObjectId();
   const collation = yield* editor.defaultCollation();
   const check = { oid, name, sql, types, collation, isNotValidated: notValid || undefined };

@@ -5,6 +5,7 @@ import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { qualifiedDefault } from '../../ddl/names/relation-literals.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { AlterTableAction } from '../../parser/ast/ast-schema.ts';
 import { withModifier } from '../../types/sql-type.ts';
 import { viewOptionsOf } from './create-view.ts';
@@ -23,11 +24,11 @@ export function* setViewDefault(
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
   }
   const linked = expr && (yield* qualifiedDefault(editor, expr, column.type));
-
+  const { expressions } = editor.ports;
+  const type = withModifier(column.type, -1);
   const changed = {
     ...column,
-    defaultSql:
-      linked && editor.ports.expressions.defaultSql(linked, name, withModifier(column.type, -1)),
+    defaultSql: linked && (yield* evaluating(() => expressions.defaultSql(linked, name, type))),
     defaultOid: linked && (yield* editor.newObjectId(view.schema)),
   };
   const columns = view.columns.map((each) => (each === column ? changed : each));

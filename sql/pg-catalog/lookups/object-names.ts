@@ -141,6 +141,10 @@ export class CatalogObjectNames implements CatalogLookups {
     return this.#namings.get(type)?.nameOf(oid) ?? String(oid);
   }
 
+  withoutSearchPath(): CatalogObjectNames {
+    return new CatalogObjectNames(this.#schema, [], this.#user);
+  }
+
   oidOf(type: number, text: string): number {
     const found = this.find(type, text);
     if (found !== undefined) return found;

@@ -268,7 +268,9 @@ function checkDefaultType(editor: SchemaEditor, column: ColumnDescriptor, type: 
   const typed = `(${column.defaultSql ?? 'NULL'})::${writtenType(column.type)}`;
   try {
     const named = [column.type, ...(column.defaultTypes ?? [])];
-    editor.ports.expressions.defaultSql(parseExpression(typed), column.name, type, named);
+    editor.ports.expressions
+      .keepingLiterals()
+      .defaultSql(parseExpression(typed), column.name, type, named);
   } catch (error) {
     if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.DATATYPE_MISMATCH) throw error;
     throw new SqlError(

@@ -4,6 +4,7 @@ import type { ColumnDescriptor } from '../../../catalog/descriptors.ts';
 import { ownedSequenceIds, withOwnedSequences } from '../../../catalog/descriptors.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import { qualifiedDefault } from '../../../ddl/names/relation-literals.ts';
+import { evaluating } from '../../../exec/evaluation-wait.ts';
 import type { SequenceOption } from '../../../parser/ast/ast-schema.ts';
 import type { Expr } from '../../../parser/ast/ast.ts';
 import { fullName } from '../../../parser/names/relation-names.ts';
@@ -28,17 +29,12 @@ export function* setDefault(
   const defaultTypes = isNone ? undefined : yield* typesNamedIn(editor, expr);
   const linked = isNone ? undefined : yield* qualifiedDefault(editor, expr, column.type);
   const { expressions } = editor.ports;
+  // The length limit is checked when the default is used, not here.
+  // An interval keeps its modifier, because its fields determine how a literal is parsed.
+  const type = column.type.name === 'interval' ? column.type : withModifier(column.type, -1);
   const defaultSql =
-    linked === undefined
-      ? undefined
-      : // The length limit is checked when the default is used, not here.
-        // An interval keeps its modifier, because its fields determine how a literal is parsed.
-        expressions.defaultSql(
-          linked,
-          column.name,
-          column.type.name === 'interval' ? column.type : withModifier(column.type, -1),
-          defaultTypes,
-        );
+    linked &&
+    (yield* evaluating(() => expressions.defaultSql(linked, column.name, type, defaultTypes)));
   const changed = { ...column, defaultSql, defaultTypes };
   builder.replaceColumn(changed);
 
