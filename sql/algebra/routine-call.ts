@@ -23,6 +23,8 @@ export interface RoutineCall {
   readonly isReusable?: boolean;
   /** True if the call is part of a policy. It then reads current data even during a historical read. */
   readonly isInPolicy?: boolean;
+  /** True if the call decides what a historical read shows. It then reads the data of that time (ACCESS-2). */
+  readonly filtersPast?: boolean;
   /** The index of the AS OF SYSTEM TIME clause that applies to the call. */
   readonly asOf?: number | undefined;
 }

@@ -51,6 +51,7 @@ import { threshold } from '../../base/thresholds.ts';
 import type { Datum } from '../types/datum.ts';
 import {
   callsChangedFunction,
+  hasInquiry,
   isRedefined,
   pastOf,
   redefinedSince,
@@ -153,7 +154,11 @@ interface ParentContext {
   readonly through: RelationAccess | undefined;
   readonly policyTables: readonly number[];
   readonly inlined?: readonly RoutineDescriptor[];
+  readonly pastFilter?: PastFilter | undefined;
 }
+
+/** What filters the rows of a historical read: a view with its owner's privileges, or a policy of that time. */
+type PastFilter = 'view' | 'policy';
 
 /** Maximum number of FROM items in a whole statement. */
 const RELATIONS_MAX = 1000;
@@ -221,6 +226,7 @@ export class BindContext {
   readonly privileges: RolePrivileges | undefined;
   /** Ids of the tables whose policies enclose this context, outermost first. */
   readonly policyTables: readonly number[];
+  readonly #pastFilter: PastFilter | undefined;
   /** True while a SELECT with grouping sets is bound, which may tell a column from a relabeled copy of it. */
   isInGroupingSets = false;
 
@@ -230,6 +236,7 @@ export class BindContext {
     this.#through = within?.through;
     this.privileges = within === undefined ? options.privileges?.user : within.privileges;
     this.policyTables = within?.policyTables ?? [];
+    this.#pastFilter = within?.pastFilter;
     const statement = within?.statement ?? {
       catalog: options.catalog,
       calls: 'nothing',
@@ -323,6 +330,8 @@ export class BindContext {
     const bindQuery = this.#bindQuery;
     if (!isSystemRelation(view)) this.#noteView(view);
     const privileges = this.#port;
+    const isPast = this.asOf !== undefined || pastOf(view)?.isHistorical === true;
+    const lendsPrivileges = !isSystemRelation(view) && !hasOption(view, 'security_invoker');
     const options = {
       text: view.sql,
       catalog,
@@ -338,6 +347,7 @@ export class BindContext {
         privileges: this.#privilegesIn(view),
         through,
         policyTables: this.policyTables,
+        pastFilter: this.#pastFilter ?? (isPast && lendsPrivileges ? 'view' : undefined),
       },
     );
   }
@@ -398,7 +408,8 @@ export class BindContext {
   ): T | undefined {
     const statement = this.#statement;
     const { catalog, relations, accesses, inlinesQueries, asOf } = statement;
-    if (!inlinesQueries || asOf !== undefined || this.isInPolicy) return undefined;
+    if (!inlinesQueries || asOf !== undefined || this.isInPolicy || this.filtersPast)
+      return undefined;
     if (++statement.inlinedRelations > INLINED_RELATIONS_MAX.value || !this.#mayInline(routine))
       return undefined;
     const logged = accesses.length;
@@ -416,6 +427,8 @@ export class BindContext {
   }
 
   #mayInline(routine: RoutineDescriptor): boolean {
+    // A call checks whether the function has the same result as at the snapshot.
+    if (this.filtersPast && (isRedefined(routine) || hasInquiry(routine.body))) return false;
     const statement = this.#statement;
     const isTooMuch =
       this.#inlined.length >= INLINED_DEPTH_MAX.value ||
@@ -427,13 +440,21 @@ export class BindContext {
     own: Pick<BindOptions, 'text' | 'catalog' | 'variables'>,
     inlined: readonly RoutineDescriptor[],
     isAsCaller = false,
+    pastFilter = this.#pastFilter,
   ): BindContext {
     const { parameters, evalContext, checkerOf, policyTables } = this;
     const privileges = isAsCaller ? this.caller : this.privileges;
     const bindQuery = this.#bindQuery;
     return new BindContext(
       { ...own, parameters, evalContext, checkerOf, bindQuery, privileges: this.#port },
-      { statement: this.#statement, privileges, through: undefined, policyTables, inlined },
+      {
+        statement: this.#statement,
+        privileges,
+        through: undefined,
+        policyTables,
+        inlined,
+        pastFilter,
+      },
     );
   }
 
@@ -551,6 +572,20 @@ export class BindContext {
 
   get isInPolicy(): boolean {
     return this.policyTables.length > 0;
+  }
+
+  /** Returns a context for binding the condition that a policy had at the time of a historical read. */
+  inPastPolicy(text: string, uses: readonly ViewUse[]): BindContext {
+    const catalog = new StoredNames(this.catalog, uses);
+    return this.#inOther({ text, catalog }, this.#inlined, false, 'policy');
+  }
+
+  get isInPastPolicy(): boolean {
+    return this.#pastFilter === 'policy';
+  }
+
+  get filtersPast(): boolean {
+    return this.#pastFilter !== undefined;
   }
 
   get isRowSecurityOn(): boolean {

@@ -35,7 +35,6 @@ import { must } from '../../../base/assert.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { callsChangedFunction, deniedThen, pastOf } from '../../catalog/roles/past-privileges.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
-import { StoredNames } from '../../catalog/stored-names.ts';
 
 /**
  * Placeholder guard of a scan whose policies have not been added yet. It rejects every row, and is recognized by object
@@ -97,8 +96,7 @@ class BoundPolicies implements TablePolicies {
         throw refuse(
           'A function in a policy of the requested time may have changed its result since.',
         );
-      const own = ctx.inText(sql, new StoredNames(ctx.catalog, uses));
-      return implicit(bindCondition(own, this.#scan, using));
+      return implicit(bindCondition(ctx.inPastPolicy(sql, uses), this.#scan, using));
     });
   }
 

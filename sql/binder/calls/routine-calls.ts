@@ -165,8 +165,8 @@ function bindArguments(
     return own[0] ?? bindParameterDefault(binder, parameter, type);
   });
   const collated = types.map((type) => withCollationOf(ctx, type, values));
-  const bound = { ...call, types: collated, isInPolicy: ctx.isInPolicy, asOf: ctx.asOf };
-  return { call: bound, args, places };
+  const { isInPolicy, filtersPast, asOf } = ctx;
+  return { call: { ...call, types: collated, isInPolicy, filtersPast, asOf }, args, places };
 }
 
 function bindDefault(

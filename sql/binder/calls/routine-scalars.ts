@@ -27,7 +27,9 @@ export function routineScalar(
   const isInvariant =
     volatility === 'immutable' && args.every((arg) => !isVolatile(arg) && !someScalar(arg, varies));
   const isReusable =
-    call.isInPolicy === true && volatility !== 'volatile' && !args.some(isVolatile);
+    (call.isInPolicy === true || ctx.isInPastPolicy) &&
+    volatility !== 'volatile' &&
+    !args.some(isVolatile);
   const made = isInvariant || isReusable ? { ...call, isInvariant, isReusable } : call;
   const impl: ScalarImpl = (values, evalContext) => evalContext.callRoutine(made, values);
   return {

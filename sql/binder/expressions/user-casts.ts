@@ -37,6 +37,7 @@ export function applyUserCast(
   const routine = ctx.catalog.byId(by.oid);
   if (routine?.kind !== 'routine') return undefined;
   ctx.catalog.dependOn?.(routine);
-  const call = { routine, types: [from], result: type };
+  const { isInPolicy, filtersPast, asOf } = ctx;
+  const call = { routine, types: [from], result: type, isInPolicy, filtersPast, asOf };
   return routineScalar(ctx, call, [value]);
 }

@@ -31,7 +31,9 @@ export interface SessionRoles {
   readonly clientUser: { readonly oid: number };
 }
 
-const INQUIRY = /\b(pg_has_role|has_\w+_privilege)\b/i;
+const ROLE_INQUIRY = /\bpg_has_role\b/i;
+const PRIVILEGE_INQUIRY =
+  /\bhas_(any_column|column|database|function|largeobject|schema|sequence|table|type)_privilege\b/i;
 
 const PAST = new WeakMap<Descriptor, PastRelation>();
 /** The views and routines whose definition at the snapshot may have shown less than the one that the reader gets. */
@@ -54,6 +56,18 @@ export function isRedefined(readable: Descriptor): boolean {
   return REDEFINED.has(readable);
 }
 
+/** Returns whether SQL text names a function that answers from the current roles or privileges. */
+export function hasInquiry(sql: string): boolean {
+  return ROLE_INQUIRY.test(sql) || PRIVILEGE_INQUIRY.test(sql);
+}
+
+/** An inquiry about a privilege always counts, because the object that it names is known only at run time. */
+export function hasChangedInquiry(sql: string, past: PastRoles, caller: RolePrivileges): boolean {
+  if (caller.isSuperuser) return false;
+  if (PRIVILEGE_INQUIRY.test(sql)) return true;
+  return ROLE_INQUIRY.test(sql) && !privilegesThen(past, caller).hasSameMemberships(caller);
+}
+
 /**
  * Returns whether a function in the text of a policy or view may answer differently than at the snapshot. A function
  * runs with its current definition, and an inquiry answers from the current roles.
@@ -65,16 +79,16 @@ export function callsChangedFunction(
   names: { byId(id: number): Descriptor | undefined },
 ): boolean {
   if (caller === undefined) return false;
-  if (INQUIRY.test(sql) && !privilegesThen(past, caller).hasSameMemberships(caller)) return true;
+  if (hasChangedInquiry(sql, past, caller)) return true;
   return uses.some(({ relationId }) => {
     const used = names.byId(relationId);
     return used?.kind === 'routine' && isRedefined(used);
   });
 }
 
-/** Returns false only if the view calls no stored function. The use of a function lists no columns. */
-export function mayCallRoutine({ uses }: ViewDescriptor): boolean {
-  return uses?.some(({ columns }) => columns.length === 0) ?? false;
+/** Returns false only if `callsChangedFunction` cannot apply to the view. The use of a function lists no columns. */
+export function mayCallRoutine({ sql, uses = [] }: ViewDescriptor): boolean {
+  return uses.some(({ columns }) => columns.length === 0) || PRIVILEGE_INQUIRY.test(sql);
 }
 
 export function privilegesThen({ roles }: PastRoles, { oid }: RolePrivileges): RolePrivileges {

@@ -482,7 +482,7 @@ export class SessionEvalContext implements EvalContext {
     const known = this.#callResults?.get(call, args, config);
     // An evaluation that is repeated after a wait expects the same sequence of recorded actions.
     if (known !== undefined) return once(call.routine.name, () => wait(known));
-    const result = this.#ctx.routines.call(call, args, this.reads);
+    const result = this.#ctx.routines.call(call, args, this.reads, pastTs);
     (this.#callResults ??= new CallResults()).set(call, args, config, result);
     return result;
   }

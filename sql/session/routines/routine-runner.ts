@@ -165,10 +165,17 @@ export class RoutineRunner implements SessionRoutines {
   ): Datum {
     return once(call.routine.name, () => {
       const present = call.isInPolicy === true ? this.#ctx.presentBlock() : undefined;
-      return present === undefined
+      const helper = present ?? this.#pastBlockFor(call, pastTs);
+      return helper === undefined
         ? this.#call(call, args, reads, false, pastTs)
-        : this.#ctx.inBlock(present, this.#callOnView(call, args, present.txn));
+        : this.#ctx.inBlock(helper, this.#callOnView(call, args, helper.txn));
     });
+  }
+
+  #pastBlockFor(call: RoutineCall, pastTs: Timestamp | undefined): TransactionBlock | undefined {
+    if (call.filtersPast !== true) return undefined;
+    const asOf = pastTs ?? this.#ctx.block?.asOf;
+    return asOf === undefined ? undefined : this.#ctx.pastBlock(asOf);
   }
 
   *#callOnView(call: RoutineCall, args: readonly Datum[], txn: SessionTxn): Steps<Datum> {

@@ -9,13 +9,20 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { hasLostRights } from '../../catalog/roles/lost-rights.ts';
-import { deniedThen, mayCallRoutine, redefinedSince } from '../../catalog/roles/past-privileges.ts';
+import {
+  deniedThen,
+  hasChangedInquiry,
+  hasInquiry,
+  mayCallRoutine,
+  redefinedSince,
+} from '../../catalog/roles/past-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import { isSameRoutine } from '../../catalog/roles/snapshot-privileges.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
-import { readByPolicies } from '../../catalog/tables/row-security.ts';
+import { conditionsIn, readByPolicies } from '../../catalog/tables/row-security.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
+import { ANONYMOUS_ID } from '../../routines/anonymous.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { canAdvance, tryNewerSnapshot } from './newer-snapshot.ts';
@@ -35,7 +42,9 @@ export function lacksPastChecks(ctx: RightsContext, catalog: TxnCatalog, plan: P
 
 /** Such a policy may have had another result at the snapshot. */
 function hasReadingPolicy(table: TableDescriptor): boolean {
-  return table.rowSecurity?.isEnabled === true && readByPolicies(table).length > 0;
+  if (table.rowSecurity?.isEnabled !== true) return false;
+  const conditions = table.rowSecurity.policies.flatMap(conditionsIn);
+  return readByPolicies(table).length > 0 || conditions.some(({ sql }) => hasInquiry(sql));
 }
 
 /** Restarts a statement of a historical transaction if `lacksPastChecks`. */
@@ -61,7 +70,8 @@ export function* useRolesOfSnapshot(ctx: RightsContext, block: TransactionBlock)
 
 /**
  * A SECURITY DEFINER routine lends its owner's privileges. So in a historical transaction, its caller must have been
- * able to call the same code at that time. The routines that it calls must be the same too.
+ * able to call the same code at that time. The routines that it calls must be the same too, and so must those that a
+ * view or a policy calls.
  */
 export function* requirePastExecute(
   ctx: RightsContext,
@@ -70,11 +80,17 @@ export function* requirePastExecute(
 ): Steps<void> {
   const { user } = ctx.settings.config;
   const client = ctx.clientPrivileges;
-  if (client === undefined || (!routine.isSecurityDefiner && user.oid === client.oid)) return;
+  if (client === undefined) return;
+  if (!routine.isSecurityDefiner && user.oid === client.oid && ctx.block?.filtersPast !== true)
+    return;
   const past = yield* catalog.pastRoles();
   const then = yield* catalog.descriptorInTxn(routine.id);
   const denial = permissionDenied(routine.word, routine.name);
   if (then?.kind === 'routine' && !isSameRoutine(then, routine)) throw redefinedSince(past, denial);
+  if (hasChangedInquiry(routine.body, past, client)) throw redefinedSince(past, denial);
+  // A function that was dropped and created again is a new one.
+  const isStored = routine.id !== ANONYMOUS_ID && routine.extensionOid === undefined;
+  if (then === undefined && isStored) throw deniedThen(past, denial);
   if (!routine.isSecurityDefiner || user.isSuperuser) return;
   const privileges = privilegesOfRole(past.roles, user.oid);
   if (then?.kind !== 'routine' || !past.isAdmitted) throw deniedThen(past, denial);

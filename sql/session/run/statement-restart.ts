@@ -165,6 +165,7 @@ function rewind(
   ctx.advisory.undoStatement();
   if (block === undefined) return undefined;
   block.endPresent();
+  block.endPast();
   const { txn, catalog } = block;
   if (catalogMark !== undefined) catalog.rollbackTo(catalogMark);
   if (error instanceof SchemaMismatch && !catalog.isAtSnapshot && schema !== 'moved') {

@@ -139,6 +139,8 @@ export interface SessionContext {
    * returns undefined.
    */
   presentBlock(): TransactionBlock | undefined;
+  /** Returns the historical transaction in which the functions of views and past policies run (ACCESS-2). */
+  pastBlock(asOf: Timestamp): TransactionBlock;
   /** Runs `steps` with `block` in place of the current transaction block. */
   inBlock<T>(block: TransactionBlock, steps: Steps<T>): Steps<T>;
   openNested(): NestedSession;
@@ -270,6 +272,7 @@ type Stateless =
   | 'leaveBlock'
   | 'databaseCounts'
   | 'presentBlock'
+  | 'pastBlock'
   | 'inBlock'
   | 'openNested'
   | 'inputEnd'

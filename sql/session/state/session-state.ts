@@ -456,6 +456,17 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     return (block.present ??= this.#newBlock(false, { isReadOnly: true }));
   }
 
+  pastBlock(asOf: Timestamp): TransactionBlock {
+    const block = this.ensureBlock();
+    if (block.filtersPast) return block;
+    if (block.past?.asOf === asOf) return block.past;
+    block.endPast();
+    const past = (block.past = this.#newBlock(false, { asOf }));
+    past.filtersPast = true;
+    if (past.catalog.hasOlderRoles) past.catalog.useSnapshot();
+    return past;
+  }
+
   reportProgress(progress: SchemaProgress | undefined): void {
     this.indexBuild = progress;
   }

@@ -126,6 +126,10 @@ export class TransactionBlock {
    * `SessionContext.presentBlock`.
    */
   present: TransactionBlock | undefined;
+  /** The last result of `SessionContext.pastBlock`. */
+  past: TransactionBlock | undefined;
+  /** True if this is the helper block `past` of another block. */
+  filtersPast = false;
   /** The statements that a replay would run. Undefined before the first query, or if the block is not recorded. */
   log: BlockLog | undefined;
   /** Describes the block's last data statement, which is the context of the next one. */
@@ -394,6 +398,7 @@ export class TransactionBlock {
     this.log?.close();
     this.openObjects?.releaseMemory();
     if (this.present !== undefined) this.endPresent();
+    if (this.past !== undefined) this.endPast();
   }
 
   /**
@@ -402,10 +407,20 @@ export class TransactionBlock {
    */
   endPresent(): void {
     if (this.present === undefined) return;
-    this.present.#clusterTxn.rollback();
-    this.present.versions?.abort();
-    this.present.releaseMemory();
+    this.present.#endAsHelper();
     this.present = undefined;
+  }
+
+  endPast(): void {
+    if (this.past === undefined) return;
+    this.past.#endAsHelper();
+    this.past = undefined;
+  }
+
+  #endAsHelper(): void {
+    this.#clusterTxn.rollback();
+    this.versions?.abort();
+    this.releaseMemory();
   }
 
   #dropSavepoints(from: number): void {
