@@ -33,7 +33,12 @@ import { Scope } from '../scope.ts';
 import { hasQuery } from '../../parser/ast/nodes.ts';
 import { must } from '../../../base/assert.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
-import { callsChangedFunction, deniedThen, pastOf } from '../../catalog/roles/past-privileges.ts';
+import {
+  callsChangedFunction,
+  deniedThen,
+  hasInquiry,
+  pastOf,
+} from '../../catalog/roles/past-privileges.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 
 /**
@@ -81,12 +86,12 @@ class BoundPolicies implements TablePolicies {
     const then = pastPoliciesOf(table, ctx.privileges);
     if (then === undefined) return [];
     const past = must(pastOf(table));
-    const isSameRole = then.privileges.hasSameMemberships(must(ctx.privileges));
     const refuse = (detail: string): Error =>
       deniedThen(past, permissionDenied('table', table.name), detail);
     if (!past.isHistorical) {
       // Any other transaction has the current policies, because it aborts if they have changed.
-      if (isSameRole && doPoliciesApply(table, ctx.privileges)) return [];
+      if (doPoliciesApply(table, ctx.privileges) && this.#filtersAlike(then.privileges, command))
+        return [];
       throw refuse('');
     }
     return rulesOf(applicablePolicies(then.table, then.privileges, command), ({ using }) => {
@@ -98,6 +103,21 @@ class BoundPolicies implements TablePolicies {
         );
       return implicit(bindCondition(ctx.inPastPolicy(sql, uses), this.#scan, using));
     });
+  }
+
+  /** Returns false if the policies may pass other rows for the role's current memberships than for those of `then`. */
+  #filtersAlike(then: RolePrivileges, command: Command): boolean {
+    const { privileges, catalog } = this.#ctx;
+    if (then.hasSameMemberships(must(privileges))) return true;
+    const { table } = this.#scan;
+    const before = applicablePolicies(table, then, command);
+    const now = applicablePolicies(table, privileges, command);
+    if (before.length !== now.length || before.some((policy, i) => policy !== now[i])) return false;
+    // A function or a view could ask for memberships too.
+    const isPlain = ({ sql, uses }: PolicyCondition): boolean =>
+      !hasInquiry(sql) &&
+      uses.every(({ relationId }) => catalog.byId(relationId)?.kind === 'table');
+    return now.every(({ using }) => using === undefined || isPlain(using));
   }
 
   checksOf(command: 'insert' | 'update', isReading: boolean): readonly PolicyCheck[] {
