@@ -2,7 +2,8 @@
  * Login checks: which users may start a session, and what their password is verified against.
  *
  * A user name that matches a role logs in as that role. Any other name is refused, unless the caller admits it as an
- * alias of the bootstrap superuser. For clients, only the built-in rules do that (built-in-rules.ts).
+ * alias of the bootstrap superuser. For clients, only the built-in rules (built-in-rules.ts) and a recovery rule
+ * (access-rules.ts) do that.
  */
 import { must } from '../../base/assert.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -226,14 +227,12 @@ function requireLoginRights(
 ): Role | undefined {
   const role = roleNamed(roles, user);
   if (role === undefined) {
+    if (mustBeRole === false) requireLoginAttribute(must(roleWithOid(roles, BOOTSTRAP)));
     if (mustBeRole !== true) return undefined;
     const message = `role "${user}" does not exist`;
     throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
   }
-  if (!role.canLogin) {
-    const message = `role "${user}" is not permitted to log in`;
-    throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
-  }
+  requireLoginAttribute(role);
   if (role.isSuperuser) return role;
   const isAllowed = privilegesOfRole(roles, role.oid).privileges('d', ownedObject(roles, 'd', oid));
   if (!isAllowed.includes('c')) {
@@ -242,4 +241,10 @@ function requireLoginRights(
     throw fatal(SQLSTATE.INSUFFICIENT_PRIVILEGE, message).with({ detail });
   }
   return role;
+}
+
+function requireLoginAttribute({ name, canLogin }: Role): void {
+  if (canLogin) return;
+  const message = `role "${name}" is not permitted to log in`;
+  throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
 }

@@ -97,7 +97,10 @@ export interface PreparedDescription {
 
 export interface SessionOptions {
   readonly user: string;
-  /** Whether `user` must be an existing role. If not, a name without a role acts as the bootstrap superuser. */
+  /**
+   * Whether `user` must be an existing role. If false, a name without a role acts as the bootstrap superuser, and needs
+   * that role's LOGIN attribute. Undefined waives the attribute too, for the node's own sessions and for recovery.
+   */
   readonly mustBeRole?: boolean | undefined;
   /** The OID of the role that the client has authenticated as. `user` must still be its name. */
   readonly admittedAs?: number | undefined;

@@ -199,6 +199,15 @@ it('under the built-in rules, refuses unknown names and asks for every password'
   expect(await userOf(client, await logIn('postgres', 'pw-of-postgres'))).toBe('postgres');
 });
 
+it('refuses calls without a token if the bootstrap superuser cannot log in', async () => {
+  wire.useRules(undefined);
+  const { certificate: cert, key } = await issueForClient(authority, 'quorate', life);
+  const alias = wire.connect({ ca, cert, key });
+  expect(await userOf(alias)).toBe('postgres');
+  await wire.sql('ALTER ROLE postgres NOLOGIN');
+  expect([await userOf(client), await userOf(alias)]).toEqual([DENIED, DENIED]);
+});
+
 it('serves the JSON gateway to a TLS client that offers both protocols', async () => {
   const options = {
     ca,

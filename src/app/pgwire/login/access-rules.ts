@@ -56,6 +56,17 @@ export function ruleFor({ rules }: AccessRules, caller: Caller): AccessRule | un
   );
 }
 
+/** The prefix is reserved, so a rule that was written for a role cannot name this user. */
+const RECOVERY_USER = 'pg_recovery';
+
+/**
+ * Whether `rule` admits `user` as the bootstrap superuser, even if that role has NOLOGIN. This replaces PostgreSQL's
+ * single-user mode. The rule must name the user, because `all` must not admit it.
+ */
+export function isRecoveryLogin({ method, users }: AccessRule, user: string): boolean {
+  return user === RECOVERY_USER && method === 'trust' && users.some(({ text }) => text === user);
+}
+
 type CallerConnection = Pick<Caller, 'address' | 'isEncrypted' | 'ownNetworks'>;
 
 /** Returns false if the rules refuse the connection's address and transport, whatever user it names. */

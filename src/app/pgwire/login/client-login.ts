@@ -24,7 +24,7 @@ import type { ClientNames } from '../client-statistics.ts';
 import type { FrontendDecoder, SaslReader, StartupMessage } from '../frontend-decoder.ts';
 import { ProtocolError } from '../frontend-decoder.ts';
 import type { AccessRule, AccessRules, Caller } from './access-rules.ts';
-import { ruleFor } from './access-rules.ts';
+import { isRecoveryLogin, ruleFor } from './access-rules.ts';
 import { SUPERUSER_ALIAS, requirementsOf } from './built-in-rules.ts';
 import { noteRefusal } from './refusals.ts';
 import type { LoginThrottle } from './login-throttle.ts';
@@ -85,7 +85,8 @@ export interface Admitted {
   readonly database: string;
   /** The real name of the database, if the client sent an alias. Otherwise it equals `database`. */
   readonly admittedTo: string;
-  readonly mustBeRole: boolean;
+  /** See `SessionOptions.mustBeRole`. */
+  readonly mustBeRole: boolean | undefined;
   readonly admittedAs: number | undefined;
   readonly isSuperuser: boolean;
   readonly isReplication: boolean;
@@ -249,7 +250,9 @@ export class ClientLogin {
     this.#checkCertificate(user, rule);
     const required = requirementsOf(rules, rule, { user, applicant, osUser: host.osUser });
     const { method, account, isAlias } = required;
-    if (method === 'trust' && account.roleOid === undefined) throw unknownRole(user, rules);
+    const isRecovery = isRecoveryLogin(rule, user);
+    if (method === 'trust' && account.roleOid === undefined && !isRecovery)
+      throw unknownRole(user, rules);
     const encryption = this.#encryption;
     const shown = encryption === undefined ? undefined : sessionEncryptionOf(encryption);
     const { isSuperuser } = applicant;
@@ -261,7 +264,7 @@ export class ClientLogin {
       user,
       database,
       admittedTo,
-      mustBeRole: !isAlias,
+      mustBeRole: isRecovery ? undefined : !isAlias,
       admittedAs: applicant.roleOid,
       isSuperuser,
       isReplication,

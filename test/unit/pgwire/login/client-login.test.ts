@@ -3,6 +3,7 @@ import { serialize } from 'pg-protocol';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parseIp } from '../../../../base/ip-address.ts';
+import { installExtension } from '../../../../src/app/etcd/services/install-extension.ts';
 import { RawClient, fieldsOf } from '../../../e2e/raw-client.ts';
 import type { LocalServer } from '../../../support/local-server.ts';
 import { OS_USER, startLocalServer } from '../../../support/local-server.ts';
@@ -155,16 +156,33 @@ describe('with authentication rules', () => {
   });
 });
 
-describe('with the built-in rules', () => {
-  async function serverWith(sql: string): Promise<LocalServer> {
-    const server = await startLocalServer();
-    onTestFinished(() => server.close());
-    const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'postgres' });
-    await client.connect();
-    await client.query(sql).finally(() => client.end());
-    return server;
-  }
+async function serverWith(sql: string, rules?: string): Promise<LocalServer> {
+  const server = await startLocalServer(rules === undefined ? {} : { rules });
+  onTestFinished(() => server.close());
+  const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'postgres' });
+  await client.connect();
+  await client.query(sql).finally(() => client.end());
+  return server;
+}
 
+const NO_LOGIN = '28000 | role "postgres" is not permitted to log in';
+
+it('only a trust rule that names pg_recovery admits it, although no superuser can log in', async () => {
+  const user = 'pg_recovery';
+  const lockedWith = (rule: string): Promise<LocalServer> =>
+    serverWith('ALTER ROLE postgres NOLOGIN', `${rule}\nhost all all 127.0.0.0/8 trust`);
+  expect(await whoIs(await lockedWith(''), { user })).toContain('does not exist');
+  const secured = await lockedWith('host all pg_recovery 127.0.0.1/32 scram-sha-256');
+  expect(await whoIs(secured, { user, password: 'x' })).toContain('28P01');
+  const server = await lockedWith('host all pg_recovery 127.0.0.1/32 trust');
+  expect(await whoIs(server, { user: 'postgres' })).toBe(NO_LOGIN);
+  const client = new pg.Client({ host: '127.0.0.1', port: server.port, user });
+  await client.connect();
+  await client.query('ALTER ROLE postgres LOGIN').finally(() => client.end());
+  expect(await whoIs(server, { user: 'postgres' })).toBe('postgres');
+});
+
+describe('with the built-in rules', () => {
   const wrongPassword = (user: string): string =>
     `28P01 | password authentication failed for user "${user}"`;
 
@@ -173,7 +191,7 @@ describe('with the built-in rules', () => {
       CREATE ROLE former LOGIN; ALTER ROLE former RENAME TO later`);
     for (const user of ['ann', 'postgres', 'quorate', OS_USER])
       expect(await whoIs(server, { user })).toBe(user);
-    for (const user of ['anybody', 'gone', 'former', 'Quorate']) {
+    for (const user of ['anybody', 'gone', 'former', 'Quorate', 'pg_recovery']) {
       expect(await whoIs(server, { user })).toBe(
         `28000 | role "${user}" does not exist | Connect as an existing role, or as "quorate" to create one.`,
       );
@@ -195,6 +213,13 @@ describe('with the built-in rules', () => {
       expect(await whoIs(server, { user, password: 'x' })).toBe(user);
       expect(await whoIs(server, { user, password: 'y' })).toBe(wrongPassword(user));
     }
+  });
+
+  it("the two names need the bootstrap superuser's LOGIN, and the node's own sessions do not", async () => {
+    const server = await serverWith('ALTER ROLE postgres NOLOGIN');
+    for (const user of ['postgres', 'quorate', OS_USER])
+      expect(await whoIs(server, { user })).toBe(NO_LOGIN);
+    await installExtension(server.sessions, 'postgres');
   });
 
   it('a role takes precedence over such a name', async () => {
