@@ -62,6 +62,11 @@ export function autoSplitMarkerKey(range: number): Key {
   return `${SYSTEM_SPAN.start}automatic/${encodeId(range)}` as Key;
 }
 
+/** Returns the key that is written whenever the node has not acknowledged a cache invalidation (SCHEMA-2). */
+export function missedInvalidationKey(node: number): Key {
+  return `${SYSTEM_SPAN.start}missed/${encodeId(node)}` as Key;
+}
+
 export function tablePrefix(tableId: number): Key {
   return tableSpan(tableId).start;
 }

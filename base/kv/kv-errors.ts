@@ -93,6 +93,9 @@ export class BlockedCommit extends ReadConflict {
 /** The rights that a statement was planned with do not apply at its snapshot. A rerun plans it again at a newer one. */
 export class ChangedRights extends ReadConflict {}
 
+/** A statement was planned on a node that had missed a cache invalidation (SCHEMA-2). A rerun plans it again. */
+export class MissedSchemaChange extends ReadConflict {}
+
 /**
  * An abort that no other transaction has caused: a range's leader changed or did not answer in time, or the range was
  * split, merged or moved.

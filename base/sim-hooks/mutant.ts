@@ -73,6 +73,8 @@ export const RULES = [
   'READ-3',
   'READ-3 seen',
   'SCHEMA-1',
+  'SCHEMA-2',
+  'SCHEMA-2 confirm',
   'SUB-1',
   'TXN-1',
   'TXN-2',

@@ -2,16 +2,21 @@
  * Broadcasts cache invalidations after a schema change, before the change is acknowledged to its client. So a reachable
  * node's catalog cache is never older than a change that a client has seen.
  *
- * This only spares clients errors and retries. Correctness rests on the schema fences, through which an unreachable
- * node detects the change later. Some changes involve no existing fence, such as a newly created name. To cover these,
- * a node invalidates its whole catalog cache when a peer reconnects.
+ * An unreachable node detects a changed table through its schema fence. Some changes involve no fence that a request
+ * checks, such as a new enum label or a new name. The gateway therefore records which nodes have not acknowledged the
+ * invalidation, and raises the revocation mark, which makes each node read its record (SCHEMA-2).
  *
  * A change can also commit without a broadcast: its gateway dies, or does not learn the outcome. The listeners are told
  * that the schema is *in doubt* in both cases. Gossip makes every node notice a dead peer, not only its neighbors.
  */
 import type { NodeId } from '../../base/ids.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import type { SchemaListener } from '../../base/kv/kv-client.ts';
+import { TS_ZERO, type Timestamp } from '../../base/timestamp.ts';
+import type { KvClient, SchemaListener } from '../../base/kv/kv-client.ts';
+import { KvError, ignoreKvError } from '../../base/kv/kv-errors.ts';
+import { missedInvalidationKey } from '../../base/kv/keyspace.ts';
+import { runTransaction } from '../../base/kv/run-transaction.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 import type { TableFence } from '../../base/kv/kv-txn.ts';
 import type { Transport } from '../transport/transport.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
@@ -22,6 +27,11 @@ import { threshold } from '../../base/thresholds.ts';
 const RECENT_MAX = threshold('schema-invalidations.RECENT_MAX', 1000, 1);
 /** A peer that loses this many invalidations in a row is soon reported as down, and refreshes when it is back. */
 const SENDS_MAX = 5;
+/** Only the timestamp of a record matters. */
+const MISSED = Uint8Array.of(1);
+const RECORDS_BYTES = 1 << 20;
+
+type Recorder = Pick<KvClient, 'begin' | 'clusterVersion' | 'revocations'>;
 
 interface Invalidation {
   readonly tables: readonly TableFence[];
@@ -33,10 +43,19 @@ export class SchemaInvalidations {
   readonly #peers: () => readonly NodeId[];
   readonly #listeners: SchemaListener[] = [];
   readonly #now: () => Timestamp;
+  readonly #kv: () => Recorder;
+  /** The change has committed, so its client cannot cancel the records. */
+  readonly #signal = new AbortController().signal;
   /** When this node last learned of a change to each object, by id, oldest first. */
   readonly #recent = new LruCache<number, { id: number; learnedAt: Timestamp }>(RECENT_MAX.value);
 
-  constructor(transport: Transport, peers: () => readonly NodeId[], now: () => Timestamp) {
+  constructor(
+    transport: Transport,
+    peers: () => readonly NodeId[],
+    now: () => Timestamp,
+    kv: () => Recorder,
+  ) {
+    this.#kv = kv;
     this.#now = now;
     this.#transport = transport;
     this.#peers = peers;
@@ -71,11 +90,37 @@ export class SchemaInvalidations {
   }
 
   /**
-   * Sends the invalidation to all peers. Resolves when each has acknowledged it, failed or timed out. Never rejects.
+   * Sends the invalidation to all peers. Resolves when each has acknowledged it, or is recorded as having missed it.
+   * Throws `ambiguous` if neither is certain.
    */
   async broadcast(tables: readonly TableFence[]): Promise<void> {
     this.#remember(tables);
-    await this.#send(this.#peers(), { tables });
+    const peers = this.#peers();
+    const silent = await this.#send(peers, { tables });
+    if (silent.length === 0 || tables.length === 0 || isBroken('SCHEMA-2')) return;
+    if (this.#kv().clusterVersion() < SAFE_DEFAULTS_VERSION) return;
+    try {
+      await this.#recordMissed(silent);
+    } catch (error) {
+      ignoreKvError(error);
+      this.broadcastDoubt();
+      const message = 'the schema change has committed, but some nodes may not use it yet';
+      throw new KvError('ambiguous', message, undefined, error);
+    }
+    // A latest read asks no acceptor, so its leader must have the mark. Any message carries it.
+    const others = peers.filter((peer) => !silent.includes(peer));
+    await this.#transport.askAll(others, MESSAGES.schemaChanged, { tables: [] });
+  }
+
+  async #recordMissed(nodes: readonly NodeId[]): Promise<void> {
+    const kv = this.#kv();
+    let recordedTs = TS_ZERO;
+    const onCommit = (ts: Timestamp): void => void (recordedTs = ts);
+    const options = { txnMaxBytes: RECORDS_BYTES, signal: this.#signal, onCommit };
+    await runTransaction(kv, { ...options, retry: 'ambiguous' }, async (txn) => {
+      for (const node of nodes) await txn.put(missedInvalidationKey(node), MISSED, undefined);
+    });
+    await kv.revocations.publish(recordedTs);
   }
 
   /** Tells all nodes, including this one, that the outcome of a schema change is unknown. */
@@ -84,12 +129,19 @@ export class SchemaInvalidations {
     void this.#send(this.#peers(), { tables: [], isInDoubt: true });
   }
 
-  /** Resolves after the first try. A relay can lose a message without any peer going down, so more tries follow. */
-  async #send(peers: readonly NodeId[], message: Invalidation, sends: number = 1): Promise<void> {
+  /**
+   * Returns the peers that have not acknowledged the first try. A relay can lose a message without any peer going down,
+   * so more tries follow.
+   */
+  async #send(
+    peers: readonly NodeId[],
+    message: Invalidation,
+    sends: number = 1,
+  ): Promise<readonly NodeId[]> {
     const replies = await this.#transport.askAll(peers, MESSAGES.schemaChanged, message);
-    const missed = peers.filter(
-      (peer, at) => replies[at] === undefined && this.#transport.isUp(peer),
-    );
+    const silent = peers.filter((_, at) => replies[at] === undefined);
+    const missed = silent.filter((peer) => this.#transport.isUp(peer));
     if (missed.length > 0 && sends < SENDS_MAX) void this.#send(missed, message, sends + 1);
+    return silent;
   }
 }

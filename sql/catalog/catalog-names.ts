@@ -4,7 +4,13 @@
  */
 import type { Collation } from '../types/text/collation.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { Descriptor, RelationDescriptor, ViewUse, ViewUseColumn } from './descriptors.ts';
+import type {
+  Descriptor,
+  RelationDescriptor,
+  TableDescriptor,
+  ViewUse,
+  ViewUseColumn,
+} from './descriptors.ts';
 import type { RoutineDescriptor } from './routines/routines.ts';
 import type { DictionaryDescriptor, FindConfiguration } from './types/search-objects.ts';
 
@@ -25,6 +31,8 @@ export interface CatalogNames {
    * undefined, the name is resolved at execution time.
    */
   relationInString?: CatalogNames['relation'] | undefined;
+  /** Whether a name has resolved to a type, routine or similar object that no schema fence of `tables` covers. */
+  usesUnfenced?(tables: readonly TableDescriptor[]): boolean;
   /** Finds a user-defined type, or the row type of a table or view. May throw `CatalogMiss`. */
   type: FindType;
   /** Finds a user-defined collation. May throw `CatalogMiss`. */

@@ -7,7 +7,13 @@ import { ScratchError } from '../../base/scratch.ts';
 import type { BackupErrorCode } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
-import { BlockedCommit, KvError, LeaderChange, ChangedRights } from '../../base/kv/kv-errors.ts';
+import {
+  BlockedCommit,
+  KvError,
+  LeaderChange,
+  ChangedRights,
+  MissedSchemaChange,
+} from '../../base/kv/kv-errors.ts';
 import { MembershipError } from '../../base/kv/membership-error.ts';
 import { RETRY_HINT, SqlError, serializationFailure } from './sql-error.ts';
 import type { SqlState } from './sqlstate.ts';
@@ -116,6 +122,13 @@ const CHANGED_RIGHTS: AbortText = {
   advice: 'The retry is checked against the new privileges.',
 };
 
+const MISSED_SCHEMA_CHANGE: AbortText = {
+  reason: 'a schema change',
+  detail:
+    'The node was unreachable during a schema change, and the statement may have used an outdated definition.',
+  advice: 'The retry uses the current definitions.',
+};
+
 /** Every abort has SQLSTATE 40001, so that retry loops work. Only a concurrent write gets PostgreSQL's message. */
 function abortOf(error: KvError): SqlError {
   const text = abortTextOf(error);
@@ -130,6 +143,7 @@ function abortOf(error: KvError): SqlError {
 function abortTextOf(error: KvError): AbortText | undefined {
   if (error instanceof BlockedCommit) return OBSTACLES[error.obstacle];
   if (error instanceof ChangedRights) return CHANGED_RIGHTS;
+  if (error instanceof MissedSchemaChange) return MISSED_SCHEMA_CHANGE;
   if (!(error instanceof LeaderChange)) return undefined;
   return { reason: 'a leader change or timeout', detail: detailOf(error), advice: SEE_DOCTOR };
 }

@@ -160,9 +160,15 @@ export class SqlSessionFactory implements SessionFactory {
       openReplication: (ctx) => this.#replication.open(ctx),
       subscribedTableRows,
     };
-    const nodeRoles = new NodeRoles(kv, (roles) => {
-      for (const cache of this.#databases.caches()) cache.put(roles);
-    });
+    const nodeRoles = new NodeRoles(
+      kv,
+      (roles) => {
+        for (const cache of this.#databases.caches()) cache.put(roles);
+      },
+      () => {
+        for (const cache of this.#databases.caches()) cache.clear();
+      },
+    );
     const ofNode = {
       nodeRoles,
       coord: this.coord,

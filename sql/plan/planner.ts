@@ -294,6 +294,7 @@ function* planQuery(
     confinedTo: ctx.isWithoutRoutines && !changes && !needsNames ? confinementOf(rel) : undefined,
     mayPresume: false,
     calls: ctx.routineCalls,
+    usesUnfenced: ctx.catalog.usesUnfenced?.(tables) === true,
     inlined: ctx.inlinedRoutines,
     hasInlinedLookups: secured !== checked,
     command: changes ? 'SELECT' : locks ? 'SELECT FOR UPDATE' : 'nextval()',
@@ -612,6 +613,7 @@ function* planChange(
       isAlone && node.queuesNoEvents === true && ctx.isWithoutRoutines
         ? 'nothing'
         : ctx.routineCalls,
+    usesUnfenced: ctx.catalog.usesUnfenced?.(tables) === true,
     inlined: ctx.inlinedRoutines,
     command: change.kind.toUpperCase(),
     isReversible: false,

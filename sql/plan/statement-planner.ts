@@ -122,6 +122,8 @@ export interface Plan {
   /** True if the operators may presume their checks when the statement is a whole transaction (TXN-34). */
   readonly mayPresume: boolean;
   readonly calls: Calls;
+  /** True if the plan uses a cached definition that the schema fences of its tables do not cover (SCHEMA-2). */
+  readonly usesUnfenced: boolean;
   /** Functions whose bodies were inlined into the plan. */
   readonly inlined: readonly RoutineDescriptor[];
   /** True if the plan may have inlined lookup functions, and so needs the same role and settings until its last row. */

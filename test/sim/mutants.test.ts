@@ -9,6 +9,7 @@ import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { RULES } from '../../base/sim-hooks/mutant.ts';
 import { ROOT } from '../support/project-root.ts';
 import { ACCESS } from './mutants/access.ts';
+import { DEFINITIONS } from './mutants/definitions.ts';
 import { CLOCKS_AND_LEASES } from './mutants/clocks-and-leases.ts';
 import { COMMITS } from './mutants/commits.ts';
 import { CONFIRMATIONS } from './mutants/confirmations.ts';
@@ -26,6 +27,7 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   ...COMMITS,
   ...FEEDS,
   ...ACCESS,
+  ...DEFINITIONS,
   'ADVISORY-1': 'advisory-locks.test.ts',
   'ADVISORY-1 early': 'advisory-locks.test.ts',
   'ADVISORY-2': 'advisory-locks.test.ts',

@@ -47,6 +47,8 @@ export class CatalogCache {
   hasGraph = false;
   /** True if a read has found no event trigger, and none has been announced since. Like any absence, it may be stale. */
   lacksEventTriggers = false;
+  /** A descriptor that was read before a `clear` must not stay cached, because it may have changed unnoticed. */
+  clearCount = 0;
   readonly memory: CacheMemory;
   readonly decoded: DecodedDescriptors;
   /** Statistics can be outdated but never cause wrong results, so `clear` keeps them. */
@@ -217,6 +219,11 @@ export class CatalogCache {
     if (!this.#pinnedNames.has(nameOf(own))) charge.resize(usedDescriptorBytes(own));
   }
 
+  /** Like `put`, for the result of a read that began when the cache had this `clearCount`. */
+  putRead(descriptor: Descriptor, clearCount: number): void {
+    if (clearCount === this.clearCount) this.put(descriptor);
+  }
+
   #evict({ id, version }: Descriptor): void {
     this.forget(id);
     if (version > 1) this.#evictedVersions.set(id, version);
@@ -239,8 +246,9 @@ export class CatalogCache {
   /**
    * Caches a descriptor whose change has just committed. If the object has a new name, it may now shadow objects of
    * that name in other schemas. Those are evicted, which also invalidates the plans that use them.
+   * `clearCount` is as for `putRead`.
    */
-  announce(descriptor: Descriptor, encoded?: Uint8Array): void {
+  announce(descriptor: Descriptor, clearCount: number, encoded?: Uint8Array): void {
     const { id } = descriptor;
     const name = keyNameOf(descriptor);
     const known = this.byId(id);
@@ -254,7 +262,9 @@ export class CatalogCache {
         this.#generation++;
       }
     }
-    this.put(descriptor, encoded);
+    if (clearCount === this.clearCount || descriptor.kind === 'roles')
+      this.put(descriptor, encoded);
+    else this.forget(id);
   }
 
   forget(oidOrStorageId: number): void {
@@ -294,6 +304,7 @@ export class CatalogCache {
 
   clear(): void {
     this.evictAll();
+    this.clearCount++;
     this.lacksEventTriggers = false;
     this.#byId.clear();
     this.#moved.clear();

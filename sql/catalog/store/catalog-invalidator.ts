@@ -1,8 +1,9 @@
 /**
  * Cache invalidation: keeps a node's `CatalogCache` consistent with schema changes on other nodes. The node that
  * changes a schema notifies all nodes and waits for them before it answers its client. The client therefore never
- * reaches a gateway that has not seen the change. A node that misses a notification must have lost its connection to
- * the sender, so a node clears its caches whenever a peer reconnects.
+ * reaches a gateway that has not seen the change. A node that misses a notification learns that from `NodeRoles`
+ * (SCHEMA-2). The sender may have failed before it recorded that, so a node also clears its caches when a peer
+ * reconnects.
  *
  * A sender that dies may never reconnect, so a node also refreshes its caches when the schema is in doubt. The reads
  * that refill them wait for the recovery of a prepared change.
@@ -119,20 +120,23 @@ export class CatalogInvalidator {
       return;
     }
     if (this.#caches().some((cache) => cache.byStorageId(tableId)?.version === version)) return;
+    const clearCounts = new Map(this.#caches().map((cache) => [cache, cache.clearCount]));
     const found =
       version === 0 ? undefined : await run(newestAnywhere(this.#kv, tableId, this.#signal));
     for (const cache of this.#caches()) {
       if (found === undefined) cache.forget(tableId);
-      else if (found.database === cache.database) cache.announce(found.descriptor);
+      else if (found.database === cache.database)
+        cache.announce(found.descriptor, clearCounts.get(cache) ?? 0);
     }
   }
 
   /** Reloads a descriptor in every database. A fixed OID does not identify the database that changed. */
   async #reloadInAllDatabases(id: number): Promise<void> {
     const learning = this.#caches().map(async (cache) => {
+      const { clearCount } = cache;
       const found = await run(newestIn(this.#kv, cache, id, this.#signal));
       if (found === undefined) cache.forget(id);
-      else cache.announce(found);
+      else cache.announce(found, clearCount);
     });
     await Promise.all(learning);
   }

@@ -58,9 +58,10 @@ export class NewestCatalog {
 
   /** Reads and caches the newest descriptor with this name. Returns undefined for the name of an index. */
   *#lookUp(schema: string, name: string): Steps<Descriptor | undefined> {
+    const { clearCount } = this.#cache;
     const found = yield* this.readByName(schema, name);
     if (found === undefined || found.kind === 'index') return undefined;
-    this.#cache.put(found.descriptor);
+    this.#cache.putRead(found.descriptor, clearCount);
     return found.descriptor;
   }
 
@@ -86,8 +87,9 @@ export class NewestCatalog {
 
   /** Reads and caches the newest committed descriptor with this id, in a separate transaction. */
   *readById(id: number): Steps<Descriptor | undefined> {
+    const { clearCount } = this.#cache;
     const descriptor = yield* newestIn(this.#kv, this.#cache, id, this.#caller.signal);
-    if (descriptor !== undefined) this.#cache.put(descriptor);
+    if (descriptor !== undefined) this.#cache.putRead(descriptor, clearCount);
     return descriptor;
   }
 

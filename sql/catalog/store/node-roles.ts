@@ -3,10 +3,13 @@
  * Instead, the node compares the snapshot at which it last read them with the revocation mark. If the mark is higher,
  * the cached roles are *stale*, and no access decision may use them until they have been read again.
  *
+ * The same read tells whether the node has missed a cache invalidation (SCHEMA-2).
+ *
  * The descriptors here describe any database. Use `rolesIn` before looking at privileges on schemas or functions.
  */
 import { untilAborted } from '../../../base/cancellation.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { missedInvalidationKey } from '../../../base/kv/keyspace.ts';
 import { must } from '../../../base/assert.ts';
 import { type MaybePromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -23,6 +26,8 @@ interface Period {
   readonly roles: RolesDescriptor;
   readonly since: Timestamp;
   readonly until: Timestamp;
+  /** The timestamp that this node's record of a missed invalidation had at `until`. */
+  readonly missedTs: Timestamp;
 }
 
 export class NodeRoles {
@@ -30,7 +35,10 @@ export class NodeRoles {
   newest = INITIAL_ROLES;
   /** `newest` includes every change up to this timestamp. */
   verifiedTs = TS_ZERO;
+  /** The timestamp of the last record of a missed invalidation. The caches were cleared after it. */
+  missedTs = TS_ZERO;
   readonly #kv: KvClient;
+  readonly #onMissed: () => void;
   readonly #onRead: (roles: RolesDescriptor) => void;
   /** Shared reads belong to no session, so none can cancel them. */
   readonly #signal = new AbortController().signal;
@@ -42,8 +50,9 @@ export class NodeRoles {
   #past: Period | undefined;
   #refreshing: Promise<unknown> | undefined;
 
-  /** `onRead` must put the roles into the node's catalog caches. */
-  constructor(kv: KvClient, onRead: (roles: RolesDescriptor) => void) {
+  /** `onRead` must put the roles into the node's catalog caches, and `onMissed` must clear those caches. */
+  constructor(kv: KvClient, onRead: (roles: RolesDescriptor) => void, onMissed: () => void) {
+    this.#onMissed = onMissed;
     this.#kv = kv;
     this.#onRead = onRead;
   }
@@ -108,7 +117,11 @@ export class NodeRoles {
     });
   }
 
-  #noteRead({ roles, since }: Period): void {
+  #noteRead({ roles, since, missedTs }: Period): void {
+    if (missedTs > this.missedTs) {
+      this.missedTs = missedTs;
+      this.#onMissed();
+    }
     this.note(roles);
     if (roles.version === this.newest.version) this.#since = minTimestamp(this.#since, since);
     this.#onRead(this.newest);
@@ -117,10 +130,17 @@ export class NodeRoles {
   async #readPeriod(asOf: Timestamp | undefined, signal: AbortSignal): Promise<Period> {
     const txn = this.#kv.begin({ txnMaxBytes: 0, signal, asOf });
     try {
-      const [row] = await txn.getVersions([FIRST_KEYS.descriptor(ROLES_ID)], undefined);
+      const keys = [missedInvalidationKey(this.#kv.nodeId), FIRST_KEYS.descriptor(ROLES_ID)];
+      const [missed, row] = await txn.getVersions(keys, undefined);
+      const missedTs = missed?.ts ?? TS_ZERO;
       const until = must(txn.snapshotTs);
-      if (row === undefined) return { roles: INITIAL_ROLES, since: TS_ZERO, until };
-      return { roles: decodeDescriptor(row.value) as RolesDescriptor, since: must(row.ts), until };
+      if (row === undefined) return { roles: INITIAL_ROLES, since: TS_ZERO, until, missedTs };
+      return {
+        roles: decodeDescriptor(row.value) as RolesDescriptor,
+        since: must(row.ts),
+        until,
+        missedTs,
+      };
     } finally {
       txn.rollback();
     }

@@ -99,6 +99,7 @@ export class TxnCatalog {
   readonly #cache: CatalogCache;
   /** The cache's epoch before the transaction took its snapshot. */
   readonly #firstEpoch: number;
+  readonly #firstClearCount: number;
   /**
    * The caller's `signal` cancels reads outside the transaction. It is read on each use, because it is replaced after
    * every cancellation.
@@ -138,6 +139,7 @@ export class TxnCatalog {
     this.#kv = kv;
     this.#cache = cache;
     this.#firstEpoch = cache.epoch;
+    this.#firstClearCount = cache.clearCount;
     this.#caller = caller;
   }
 
@@ -690,6 +692,7 @@ export class TxnCatalog {
       const encoded = this.#encoded?.get(descriptor.id);
       this.#cache.announce(
         descriptor,
+        this.#firstClearCount,
         encoded?.descriptor === descriptor ? encoded.bytes : undefined,
       );
     }

@@ -14,6 +14,7 @@ import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { embedsType } from '../../types/user-types.ts';
 import { typeOfDescriptor, typeOrArray } from '../../catalog/types/row-types.ts';
 import type { FindConfiguration } from '../../catalog/types/search-objects.ts';
 import { asConfiguration } from '../../catalog/types/search-objects.ts';
@@ -22,6 +23,7 @@ import {
   systemRelationInPath,
 } from '../../catalog/system/system-table.ts';
 import { isTemporary, pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
+import { sharedTypeIds } from '../../catalog/temporary/type-refresh.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
@@ -164,6 +166,18 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   get others(): readonly Descriptor[] {
     const own = [...this.#types, ...(this.#roles === undefined ? [] : [this.#roles])];
     return [...own, ...[...this.#namesByAsOf.values()].flatMap(({ others }) => others)];
+  }
+
+  usesUnfenced(tables: readonly TableDescriptor[]): boolean {
+    const fenced = tables.filter((table) => !isTemporary(table));
+    const isFenced = ({ id }: Descriptor): boolean =>
+      fenced.some(
+        (table) => table.id === id || table.columns.some(({ type }) => embedsType(type, id)),
+      );
+    return (
+      this.#types.values().some((each) => !isTemporary(each) && !isFenced(each)) ||
+      tables.some((table) => isTemporary(table) && sharedTypeIds(table).length > 0)
+    );
   }
 
   get user(): RolePrivileges | undefined {
@@ -336,12 +350,13 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
       if (known.kind === 'routine') continue;
       const { schema } = known;
       const name = keyNameOf(known);
+      const { clearCount } = catalogCache;
       const now = yield* this.#with((catalog) => catalog.newest.readByName(schema, name));
       if (now?.descriptor.id === known.id && now.descriptor.version === known.version) continue;
       isOld = true;
       for (const [key, each] of this.#found) if (each === known) this.#found.delete(key);
       catalogCache.forget(known.id);
-      if (now !== undefined) catalogCache.put(now.descriptor);
+      if (now !== undefined) catalogCache.putRead(now.descriptor, clearCount);
     }
     this.#fromCache.clear();
     for (const names of this.#namesByAsOf.values()) if (yield* names.revalidate()) isOld = true;

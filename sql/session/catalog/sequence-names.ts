@@ -73,6 +73,8 @@ function newSequenceNames(ctx: SequenceContext): SequenceNames {
       const found = yield* withCatalog(ctx, (catalog) =>
         catalog.newestOrUncommitted(schemas, relation),
       );
+      // The lookup may have brought a revocation mark. An abort after the call would waste a number.
+      if (ctx.block?.txn.snapshotTs === undefined) yield* wait(ctx.rights.afterRead(TS_MAX));
       if (found === undefined) throw undefinedTable(plainName(name));
       const { descriptor, isOwn } = found;
       if (descriptor.kind !== 'sequence')

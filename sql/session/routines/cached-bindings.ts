@@ -66,6 +66,7 @@ export function* bindCacheable<T>(
     const parts = { text, catalog, parameters, evalContext, bindQuery, checkerOf, variables };
     return use(new BindContext({ ...parts, privileges: catalog, isInlining: false }));
   });
+  if (names.usesUnfenced([])) ctx.rights.usesUnfenced = true;
   return { value, basis: basisOf(ctx, names) };
 }
 

@@ -154,6 +154,9 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   execution.memory = memory;
   ctx.shared.observer?.onPlan(ctx, plan, execution, opening.nested);
   let rows: RowStream | undefined;
+  // A latest read takes no snapshot, so its gather can travel beside it.
+  const confirming = block === undefined ? ctx.rights.confirm() : undefined;
+  confirming?.catch(() => undefined);
   try {
     const running = yield* plan.open(execution);
     if (running === undefined) return undefined;
@@ -164,6 +167,8 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     const checksOrder =
       opening.ownsDraws === true && block?.drawOrder.mayBeOutdated(block.txn) === true;
     try {
+      const confirmed = confirming ?? (ctx.isInRoutine ? undefined : ctx.rights.confirm());
+      if (confirmed !== undefined) yield* wait(confirmed);
       // ACCESS-1: functions such as nextval() ask other nodes without taking a snapshot.
       const checking =
         block?.txn.snapshotTs === undefined ? ctx.rights.afterRead(TS_MAX) : undefined;
@@ -178,6 +183,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     rows = opened;
     return rows;
   } catch (failure) {
+    yield* wait(confirming);
     throw yield* errorOf(ctx, plan, opening, before, failure);
   } finally {
     if (rows === undefined) memory.end();

@@ -262,6 +262,8 @@ export function committed(
   commit: ProgramCommit,
 ): MaybePromise<ProgramResult> {
   ctx.lastCommitTs = commit.ts;
+  // The leader has compared the mark, and a committed statement must not be retried.
+  ctx.rights.usesUnfenced = false;
   return thenMaybe(write.resultOf(commit), (row) =>
     changed(ctx, plan, 'row at its leader', row, write.kind),
   );

@@ -284,10 +284,12 @@ export class StatementLifecycle {
             const sending = respond(result, sink, mode.maxRows, job.portal);
             tag = sending instanceof Promise ? yield* wait(sending) : sending;
           }
+          const confirming = ctx.rights.confirm();
+          if (confirming !== undefined) yield* wait(confirming);
           if (source !== undefined) ctx.recorder.finish(source, tag);
           break;
         } catch (error) {
-          yield* this.#replayOrThrow(job, source, error);
+          yield* this.#replayOrThrow(job, source, yield* confirmedError(ctx, error));
         }
       }
       if (this.lookAhead.window !== undefined) {
@@ -463,6 +465,20 @@ function updateRoles(
   return roles === 'confirmed'
     ? shared.nodeRoles.confirm(signal)
     : shared.nodeRoles.refresh(signal);
+}
+
+/** The errors of data, constraints, names and routines. */
+const DEFINITION_ERRORS = /^(2[23F]|42|P0)/;
+
+/** SCHEMA-2: returns a conflict instead of an error that an outdated definition may have caused. */
+function* confirmedError({ rights }: SessionState, error: unknown): Steps<unknown> {
+  if (!(error instanceof SqlError) || !DEFINITION_ERRORS.test(error.sqlState)) return error;
+  try {
+    yield* wait(rights.confirm(true));
+    return error;
+  } catch (failure) {
+    return failure;
+  }
 }
 
 function literalsOf(

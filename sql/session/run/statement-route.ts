@@ -82,6 +82,9 @@ export function rowRouteOf(
   if (applyModes(ctx, plan)) return undefined;
   if (ctx.reruns.isDue) return undefined;
   const write = program.kind === 'change' ? program : undefined;
+  // Only the operators confirm a definition before they return a row (SCHEMA-2).
+  if (write === undefined && plan.usesUnfenced && block?.txn.snapshotTs === undefined)
+    return undefined;
   if (write?.hasTriggers === true && !mayFireAtLeader(ctx)) return undefined;
   if (block === undefined) {
     if (!isAlone) return undefined;

@@ -4,9 +4,13 @@
  * for. In that case the statement waits for the current roles, and aborts if a role that it relies on has lost a right.
  * A retry or a replay then plans it again.
  *
+ * The same check aborts a statement that began before its node learned of a missed cache invalidation (SCHEMA-2).
+ *
  * Without a new mark, each check is one comparison.
  */
-import { ChangedRights } from '../../../base/kv/kv-errors.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { ChangedRights, MissedSchemaChange } from '../../../base/kv/kv-errors.ts';
 import type { Revocations, RightsCheck } from '../../../base/kv/revocations.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
@@ -35,6 +39,8 @@ interface RightsSession {
 export class StatementRights implements RightsCheck {
   /** Undefined after the statement's own gather, and in a session without a client. */
   verifiedTs: Timestamp | undefined;
+  /** True if the statement has used a definition without a schema fence, and no leader has verified its mark. */
+  usesUnfenced = false;
   readonly #ctx: RightsSession;
   readonly #revocations: Revocations;
   /** The node's newest roles when the statement began. */
@@ -58,6 +64,7 @@ export class StatementRights implements RightsCheck {
   /** Call this before a statement or a message uses the cached roles. */
   begin(): void {
     const { block, settings } = this.#ctx;
+    this.usesUnfenced = false;
     // A write that has needed no snapshot so far is checked when the block takes one.
     const continues =
       block !== undefined &&
@@ -81,8 +88,9 @@ export class StatementRights implements RightsCheck {
     this.#checkedMark = TS_ZERO;
   }
 
-  notePlan({ views, inlined, past }: Plan, isSuspending: boolean): void {
+  notePlan({ views, inlined, past, usesUnfenced }: Plan, isSuspending: boolean): void {
     const ctx = this.#ctx;
+    if (usesUnfenced) this.usesUnfenced = true;
     if (isSuspending) this.#cursorBlock = ctx.block;
     if (ctx.isInRoutine) this.#noteRole(ctx.settings.config.user.oid);
     // A plan does not list the views that it reads historically.
@@ -95,6 +103,23 @@ export class StatementRights implements RightsCheck {
     if (oid === this.#userOid || this.#others === 'any' || this.#others?.has(oid) === true) return;
     this.#others = (this.#others ?? new Set<number>()).add(oid);
     this.#checkedMark = TS_ZERO;
+  }
+
+  /**
+   * SCHEMA-2: gathers for a statement that uses an unfenced definition, unless its transaction has a snapshot or its
+   * commit will gather. The commit does not count for an error, which `isFailure` indicates.
+   */
+  confirm(isFailure = false): Promise<void> | undefined {
+    if (!this.usesUnfenced || isBroken('SCHEMA-2 confirm')) return undefined;
+    const txn = this.#ctx.block?.txn;
+    if (txn?.snapshotTs !== undefined || (txn?.hasWrites === true && !isFailure)) return undefined;
+    this.usesUnfenced = false;
+    return this.verifiedTs === undefined ? undefined : this.#confirm();
+  }
+
+  async #confirm(): Promise<void> {
+    await untilAborted(Promise.resolve(this.#revocations.gather()), this.#ctx.signal);
+    await this.afterRead(TS_MAX);
   }
 
   afterGather(): Promise<void> | undefined {
@@ -115,6 +140,7 @@ export class StatementRights implements RightsCheck {
   async #check(ts: Timestamp, mark: Timestamp): Promise<void> {
     const { shared, signal } = this.#ctx;
     await shared.nodeRoles.refresh(signal);
+    if (shared.nodeRoles.missedTs > this.#firstTs) throw new MissedSchemaChange();
     const current = await shared.nodeRoles.at(ts, signal);
     if (current.version > this.#first.version && this.#hasLostRights(current)) {
       reached('rights: a statement was planned with revoked rights');

@@ -164,7 +164,12 @@ export function makeGateway(parts: GatewayParts): Gateway {
     openingRounds: makeOpeningRounds(parts, router, shortcuts, contention),
     versions: parts.mvcc,
     closedTimes: parts.closedTimes,
-    schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
+    schemaInvalidations: new SchemaInvalidations(
+      transport,
+      peers,
+      () => hlc.read(),
+      (): ClusterKvClient => kv,
+    ),
     transport,
     peers,
     leaderScans: new LeaderScans(env, transport),
@@ -190,7 +195,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     isNeeded: () => !isBootstrapVersion(membership.current),
     isUsed: services.shortcuts.gossip,
   });
-  const kv = new ClusterKvClient(services, parts.whole);
+  const kv: ClusterKvClient = new ClusterKvClient(services, parts.whole);
   return { kv, router, recovery, census, notices, hints };
 }
 
