@@ -34,7 +34,13 @@ import { awaitCopy } from './start.ts';
 import { commandToReach, describePhase } from './status.ts';
 import type { UndoOptions } from './undo.ts';
 import { revoke, undo, undoAfter } from './undo.ts';
-import { allowWrites, checkLockOut, checkWriteFence } from './write-fence.ts';
+import {
+  allowWrites,
+  checkLockOut,
+  checkWriteFence,
+  dropTriggers,
+  prepareTriggers,
+} from './write-fence.ts';
 import type { PauseOptions } from './write-pause.ts';
 import { WritePause } from './write-pause.ts';
 
@@ -88,15 +94,18 @@ async function switchOver(
   const record = await checkReadiness(migration, found, options);
   const link = new Link(migration, record);
   const tables = await listTables(postgres, record.excluded);
-  const pause = await WritePause.prepare(migration, link, options);
+  const pause = await WritePause.prepare(migration, link, record.excluded, options);
 
   await withSessions(migration, async (snapshots) => {
     const compare = async (): Promise<Comparison> => {
-      const comparison = await compareTables(migration, snapshots, tables);
+      // The snapshots' table locks would keep the fence's triggers from being dropped.
+      const comparison = await compareTables(migration, snapshots, tables).finally(() => {
+        for (const session of [snapshots.postgres, snapshots.quorate]) session.destroy();
+      });
       migration.print(describeComparison(comparison));
       return comparison;
     };
-    await prepare(migration, link, options);
+    await prepare(migration, link, record.excluded, options);
     const switching = await updateRecord(quorate, record, {
       phase: 'switching',
       attempt: randomUUID(),
@@ -154,7 +163,6 @@ async function checkReadiness(
   if (hasProblem(findings)) {
     throw new MigrationError(`the cut-over has not begun.\n${formatFindings(findings)}`);
   }
-  if (ofLockOut.length > 0) migration.print(formatFindings(ofLockOut));
   await link.resume();
   await requireSubscribedTables(link, found.excluded);
   await awaitCopy(migration, link);
@@ -178,8 +186,13 @@ async function requireSubscribedTables(link: Link, excluded: readonly string[]):
   );
 }
 
-/** Sets up the way back except for its slot, and waits until the lag is small. */
-async function prepare(migration: Migration, link: Link, options: CutOverOptions): Promise<void> {
+/** Sets up the fence's triggers and the way back except for its slot, and waits until the lag is small. */
+async function prepare(
+  migration: Migration,
+  link: Link,
+  excluded: readonly string[],
+  options: CutOverOptions,
+): Promise<void> {
   try {
     if (options.replicatesBack) {
       await link.reverse.publish();
@@ -192,6 +205,7 @@ async function prepare(migration: Migration, link: Link, options: CutOverOptions
         );
       });
     }
+    await prepareTriggers(link.publisher, excluded, migration.signal);
     for (let round = 1; ; round++) {
       const startMs = performance.now();
       await link.catchUp(migration.signal);
@@ -203,6 +217,7 @@ async function prepare(migration: Migration, link: Link, options: CutOverOptions
     }
   } catch (error) {
     await link.reverse.remove();
+    await dropTriggers(link.publisher, migration);
     throw explained(error, 'The cut-over has not begun.');
   }
 }
@@ -282,5 +297,6 @@ async function complete(migration: Migration, record: MigrationRecord): Promise<
   if (record.replicatesBack) await link.resume();
   const phase = record.replicatesBack ? 'replicating' : 'detached';
   await updateRecord(migration.quorate, record, { phase, isVerified: false, stoppedAt: undefined });
+  await dropTriggers(link.publisher, migration);
   return failure;
 }

@@ -11,6 +11,7 @@ import { revoke } from './undo.ts';
 import {
   allowWrites,
   describeFence,
+  dropTriggers,
   forbidWrites,
   isExemptFromLimit,
   isReadOnly,
@@ -50,7 +51,8 @@ export async function abandon(
   const mayBeFenced = record.primary === 'Quorate' || record.phase.startsWith('switch');
   if (record.phase === 'switching') await revoke(migration, record);
   if (record.primary === 'Quorate') {
-    await forbidWrites(quorate, signal, { allowsReads: !(await isExemptFromLimit(quorate)) });
+    const allowsReads = !(await isExemptFromLimit(quorate));
+    await forbidWrites(quorate, signal, { allowsReads, excluded: record.excluded });
     // Replicated rows have not advanced the sequences. A database that was reopened may already be ahead.
     if (await isReadOnly(postgres))
       await (await SequenceCopier.between(quorate, postgres)).copy(signal);
@@ -71,5 +73,7 @@ async function removeAll(migration: Migration, record: MigrationRecord): Promise
   const link = new Link(migration, record);
   await link.remove();
   await link.reverse.remove();
+  for (const server of [migration.postgres, migration.quorate])
+    await dropTriggers(server, migration);
   await dropRecord(migration.quorate);
 }

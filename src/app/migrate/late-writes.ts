@@ -8,6 +8,7 @@ import type { Migration } from './migration.ts';
 import { listed } from './migration.ts';
 import type { MigrationRecord } from './record.ts';
 import { loadValue, saveValue } from './record.ts';
+import { FENCE_NAME } from './relations.ts';
 import type { Server, ServerName } from './server.ts';
 import { MigrationError } from './server.ts';
 import { isReadOnly, listClients } from './write-fence.ts';
@@ -44,7 +45,7 @@ export async function findLateWrites(
   if (clients.length > 0) {
     migration.print(
       `These clients are still connected to ${former.name}: ${listed(clients)}. ` +
-        `If one overrides the read-only default, its writes do not reach ${record.primary}.`,
+        `Point them at ${record.primary}.`,
     );
   }
   if (!usesWriteCounts(record)) return undefined;
@@ -60,7 +61,7 @@ export async function findLateWrites(
 
 export function lateWriteError(where: string, primary: ServerName): MigrationError {
   return new MigrationError(
-    `a client has overridden the read-only default and written to ${where}. ` +
+    `a client has bypassed the trigger ${FENCE_NAME} and written to ${where}. ` +
       `Those changes may be missing in ${primary}. Point that client at ${primary}, and repeat them there.`,
   );
 }

@@ -5,8 +5,11 @@ import { RECORD_SCHEMA } from './record.ts';
 import type { Queries } from './server.ts';
 import { MigrationError } from './server.ts';
 
+/** The name of the write fence's triggers, and of the schema with their function. */
+export const FENCE_NAME = 'quorate_fence';
+
 /** A condition on the row `n` of `pg_namespace`. */
-export const IS_USER_SCHEMA = `n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', '${RECORD_SCHEMA}')`;
+export const IS_USER_SCHEMA = `n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', '${RECORD_SCHEMA}', '${FENCE_NAME}')`;
 
 export interface Relation {
   readonly oid: string;

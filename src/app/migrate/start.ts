@@ -21,6 +21,7 @@ import {
 import { addWithheldChecks } from './schema/unvalidated-checks.ts';
 import { MigrationError } from './server.ts';
 import { describePhase } from './status.ts';
+import { completeTriggers, isReadOnly } from './write-fence.ts';
 
 export async function start(migration: Migration, options: SchemaOptions): Promise<void> {
   const { postgres, quorate } = migration;
@@ -94,6 +95,7 @@ export async function refresh(
 
   const record = await updateRecord(migration.quorate, found, { excluded, isVerified: false });
   const link = new Link(migration, record);
+  if (await isReadOnly(subscriber)) await completeTriggers(subscriber, excluded, migration.signal);
   if (await link.isSubscribed()) {
     await link.publish();
     await link.resume();

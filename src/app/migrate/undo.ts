@@ -7,7 +7,7 @@ import type { MigrationRecord } from './record.ts';
 import { loadRecord, updateRecord } from './record.ts';
 import { StatementError, explained } from './server.ts';
 import { describePhase } from './status.ts';
-import { allowWrites, terminateAbandonedSessions } from './write-fence.ts';
+import { allowWrites, dropTriggers, terminateAbandonedSessions } from './write-fence.ts';
 
 export interface UndoOptions {
   readonly timeoutMs: number;
@@ -42,11 +42,13 @@ export async function undo(
       migration.print(`${(error as Error).message} Check that the application is not paused.`);
     });
   }
-  return withTimeLimit(migration, answerFrom('A server'), async () => {
+  const undone = await withTimeLimit(migration, answerFrom('A server'), async () => {
     await link.reverse.remove();
     await link.resume();
     return updateRecord(migration.quorate, record, { phase: 'replicating', attempt: undefined });
   });
+  await dropTriggers(link.publisher, migration);
+  return undone;
 }
 
 /** Undoes this run's own cut-over, unless another run has taken it over. Returns the error to report. */

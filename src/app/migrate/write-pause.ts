@@ -18,7 +18,7 @@ import { forbidWrites, terminateSessionsBefore } from './write-fence.ts';
 
 export interface PauseOptions {
   readonly replicatesBack: boolean;
-  /** If true, clients can still connect to the old primary, and can override its read-only default. */
+  /** If true, clients can still connect to the old primary. */
   readonly allowsReads: boolean;
   /** When the checksums are compared, relative to the pause. */
   readonly checksums: 'after' | 'during' | 'never';
@@ -30,6 +30,7 @@ export interface PauseOptions {
 interface Prepared {
   readonly sequences: SequenceCopier;
   readonly relations: string;
+  readonly excluded: readonly string[];
 }
 
 export class WritePause {
@@ -51,6 +52,7 @@ export class WritePause {
   static async prepare(
     migration: Migration,
     link: Link,
+    excluded: readonly string[],
     options: PauseOptions,
   ): Promise<WritePause> {
     const relations = await storedRelations(link.publisher);
@@ -62,7 +64,7 @@ export class WritePause {
       );
     }
     await sequences.copy(migration.signal);
-    return new WritePause(migration, link, options, { sequences, relations });
+    return new WritePause(migration, link, options, { sequences, relations, excluded });
   }
 
   /** The time since the pause began, with its unit. */
@@ -96,23 +98,23 @@ export class WritePause {
     if (this.#options.onPause !== undefined) return;
     if (!(await this.#link.hasChangesAfter(position, signal))) return;
     throw new MigrationError(
-      `a client has written to ${this.#link.publisher.name} although it is read-only by default. Some drivers ` +
-        'override that setting. Stop the application first, or pause it with --on-pause.',
+      `a client has written to ${this.#link.publisher.name} during the pause. ` +
+        'Stop the application first, or pause it with --on-pause.',
     );
   }
 
   async #run(snapshots: Snapshots, signal: AbortSignal): Promise<string> {
     const link = this.#link;
     const { publisher, subscriber } = link;
-    const { onPause, checksums, replicatesBack } = this.#options;
-    const { sequences, relations } = this.#prepared;
+    const { allowsReads, onPause, checksums, replicatesBack } = this.#options;
+    const { sequences, relations, excluded } = this.#prepared;
     const report = (text: string): void => this.#migration.print(`${this.elapsed}: ${text}`);
 
     await runHook('--on-pause', onPause, signal);
     if (onPause !== undefined) report('the application is paused.');
 
     this.#step = `making ${publisher.name} read-only and ending its sessions`;
-    const since = await forbidWrites(publisher, signal, this.#options);
+    const since = await forbidWrites(publisher, signal, { allowsReads, excluded });
     report(`${publisher.name} is read-only.`);
 
     this.#step = `waiting for ${subscriber.name} to apply the last changes`;

@@ -58,8 +58,7 @@ const CUT_OVER_FLAGS = {
     description: 'Afterwards, replicate to the database that the application has left.',
   },
   'allow-reads': {
-    description:
-      'Let clients still connect to the old database. A client that overrides its read-only default loses writes.',
+    description: 'Let clients still connect to the old database, and read it.',
   },
   'on-pause': {
     value: 'command',

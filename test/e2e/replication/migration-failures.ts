@@ -15,6 +15,8 @@ const APP = 'failing_app';
 const LIMIT = `SELECT datconnlimit FROM pg_database WHERE datname = '${NAME}'`;
 const CREATE_NOTES = 'CREATE TABLE notes (id int PRIMARY KEY)';
 const INSERT = 'INSERT INTO orders DEFAULT VALUES RETURNING id';
+const BYPASS = 'BEGIN READ WRITE; SET LOCAL session_replication_role = replica';
+const TRIGGERS = "SELECT tgrelid::regclass FROM pg_trigger WHERE tgname = 'quorate_fence'";
 const FENCE = /^ALTER DATABASE .* SET /;
 /** No other timer has this length. */
 const TIMEOUT_S = 77;
@@ -134,7 +136,7 @@ export function testMigrationFailures(shared: () => Servers): void {
     // The row is written before the pause takes its position, and is committed afterwards.
     const write = async (): Promise<void> => {
       const client = await old.connect();
-      await client.query('BEGIN READ WRITE; INSERT INTO notes VALUES (2)');
+      await client.query(`${BYPASS}; INSERT INTO notes VALUES (2)`);
       commit = () => client.query('COMMIT').finally(() => client.close());
     };
     beforeQueries([/pg_prepared_xacts/, write], [/peek_binary_changes/, () => commit()]);
@@ -156,8 +158,37 @@ export function testMigrationFailures(shared: () => Servers): void {
       expect(await migrate(1, ...CUT_OVER, ...flags)).toContain(UNDONE);
       expect(await old.value(LIMIT)).toBe('50');
     }
-    expect(outcomes).toEqual(['53300', 'ok']);
+    expect(outcomes).toEqual(['53300', '25006']);
     expect(await overrideReadOnly(old)).toBe('ok');
+  });
+
+  it('a busy table gets its trigger in the pause, and keeps it without effect after an undo', async ({
+    onTestFinished,
+  }) => {
+    const writer = await old.connect();
+    onTestFinished(() => writer.close());
+    const outcomes: unknown[] = [];
+    const tryAndFail = async (): Promise<void> => {
+      outcomes.push(await overrideReadOnly(old));
+      throw new Error('a failure in the pause');
+    };
+    const read = async (): Promise<void> => {
+      const reader = await old.connect();
+      onTestFinished(() => reader.close());
+      await reader.query('BEGIN; TABLE orders');
+    };
+    beforeQueries(
+      [/CREATE TRIGGER/, () => writer.query('BEGIN; LOCK orders IN ROW EXCLUSIVE MODE')],
+      [FENCE, async () => outcomes.push(await old.query(TRIGGERS))],
+      [/ DISABLE$/, tryAndFail],
+      [/DROP TRIGGER/, read],
+    );
+    const output = await migrate(1, ...CUT_OVER, '--allow-reads');
+    expect(output).toContain('Run this there later: DROP SCHEMA quorate_fence CASCADE;');
+    expect(outcomes).toEqual([[['notes']], '25006']);
+    expect(await old.query(TRIGGERS)).toEqual([['orders']]);
+    await expectReplication();
+    await migrate(0, 'status');
   });
 
   it('a role that would lock itself out needs --allow-reads', async () => {
@@ -186,13 +217,26 @@ export function testMigrationFailures(shared: () => Servers): void {
   });
 
   it('status reports the clients and the writes of the former primary', async () => {
-    await old.query('BEGIN READ WRITE; DELETE FROM notes; COMMIT');
+    await old.query(`${BYPASS}; DELETE FROM notes; COMMIT`);
     // A session reports its statistics when it ends.
     old.disconnect();
     await old.until("SELECT n_tup_del > 0 FROM pg_stat_user_tables WHERE relname = 'notes'");
     const output = await migrate(1, 'status');
     expect(output).toContain('still connected to PostgreSQL: postgres at 127.0.0.1.');
     expect(output).toContain('written to public.notes in PostgreSQL after the cut-over');
+  });
+
+  it('another migration from the former primary leaves the fence behind', async () => {
+    const other = await shared().createDatabase('quorate', `${NAME}_again`);
+    const run = async (step: string, ...flags: string[]): Promise<void> => {
+      const printed = await quorate('migrate', step, old.url(), `--url=${other.url()}`, ...flags);
+      expect(printed.code, printed.stdout + printed.stderr).toBe(0);
+    };
+    await run('start', `--pg-dump=${shared().postgres('15').program('pg_dump')}`);
+    expect(await other.query(TRIGGERS)).toEqual([]);
+    expect(await other.value("SELECT to_regnamespace('quorate_fence')")).toBeNull();
+    await run('abandon');
+    expect(await old.query(TRIGGERS)).toHaveLength(2);
   });
 
   it('abandon --force fences Quorate, and reopens PostgreSQL with its sequences set', async () => {
@@ -204,6 +248,10 @@ export function testMigrationFailures(shared: () => Servers): void {
     await expect(target.query(INSERT)).rejects.toMatchObject({ code: '25006' });
     expect(Number(await old.value(INSERT))).toBeGreaterThan(id);
     expect([await overrideReadOnly(old), await overrideReadOnly(target)]).toEqual(['ok', '53300']);
+    expect([await old.query(TRIGGERS), await target.query(TRIGGERS)]).toMatchObject([
+      [],
+      { length: 2 },
+    ]);
     expect(await old.value(LIMIT)).toBe('50');
   });
 }

@@ -36,6 +36,24 @@ const SCHEMA = `
   CREATE EVENT TRIGGER no_schemas ON ddl_command_start WHEN TAG IN ('CREATE SCHEMA') EXECUTE FUNCTION refuse();
   CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING`;
 
+const BYPASS = 'BEGIN READ WRITE; SET LOCAL session_replication_role = replica';
+
+/** Writes as a superuser who overrides the read-only default. */
+async function expectFenced(database: Database): Promise<void> {
+  for (const write of [
+    'INSERT INTO orders DEFAULT VALUES',
+    `INSERT INTO "Tags" VALUES ('late')`,
+    'DELETE FROM other_tags',
+    "UPDATE legacy SET note = 'late' WHERE id = 2",
+    'TRUNCATE legacy',
+  ]) {
+    const client = await database.connect();
+    await client.query('SET default_transaction_read_only = off');
+    const writing = client.query(write).finally(() => client.close());
+    await expect(writing, write).rejects.toMatchObject({ code: '25006' });
+  }
+}
+
 /** Inserts into whichever database accepts writes, as an application behind a failover proxy would. */
 class Writer {
   readonly acknowledged: string[] = [];
@@ -131,6 +149,7 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     );
     expect(undone).toContain('the row (tag)=(b) is missing in PostgreSQL');
     expect(undone).toContain('The cut-over was undone.');
+    expect(await count(old, "pg_trigger WHERE tgname = 'quorate_fence'")).toBe('0');
     await writer.moveTo(old);
     // This sends the value that violates the domain's constraint once more.
     await old.query("UPDATE legacy SET note = 'old' WHERE id = 2");
@@ -153,20 +172,28 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
       WHERE conname IN ('above$0', 'amount_check') ORDER BY 1`;
     expect(await target.query(checks)).toEqual(await old.query(checks));
     await expect(old.query('INSERT INTO orders DEFAULT VALUES')).rejects.toThrow();
-    await old.query(`BEGIN READ WRITE; INSERT INTO "Tags" VALUES ('late'); COMMIT`);
+    await expectFenced(old);
+    await old.query(`${BYPASS}; INSERT INTO "Tags" VALUES ('late'); COMMIT`);
     const completed = await migrate(1, 'cutover');
     expect(completed).toContain('The interrupted cut-over is complete.');
     expect(completed).toContain('written to PostgreSQL after the pause');
-    await old.query(`BEGIN READ WRITE; DELETE FROM "Tags" WHERE tag = 'late'; COMMIT`);
+    await old.query(`${BYPASS}; DELETE FROM "Tags" WHERE tag = 'late'; COMMIT`);
 
     expect(await migrate(0, 'back', ...patiently)).toContain('The checksums are equal: 4 tables');
     await writer.moveTo(old);
+    await expectFenced(target);
     await writer.stop();
     const stored = (await old.query('SELECT id FROM orders')).flat();
     expect(stored).toEqual(expect.arrayContaining(writer.acknowledged));
     expect(writer.errors, 'a sequence is behind').not.toContain('23505');
 
-    expect(await migrate(0, 'finish')).toContain('The database in Quorate stays read-only.');
+    const finished = await migrate(0, 'finish');
+    expect(finished).toContain('The database in Quorate stays read-only.');
+    await expectFenced(target);
+    const operator = await target.connect();
+    onTestFinished(() => operator.close());
+    for (const [statement] of finished.matchAll(/^ {2}.*;$/gm)) await operator.query(statement);
+    await operator.query('DELETE FROM orders');
     for (const database of [old, target]) {
       database.disconnect();
       expect(await count(database, `pg_replication_slots WHERE database = '${NAME}'`)).toBe('0');
@@ -174,6 +201,7 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
         '0',
       );
       expect(await count(database, 'pg_publication')).toBe('0');
+      expect(await count(database, "pg_namespace WHERE nspname = 'quorate_fence'")).toBe('0');
     }
   });
 }

@@ -204,9 +204,13 @@ describe('the cut-over', () => {
       return client;
     };
     const older = await write();
-    await forbidWrites(left, signal, { allowsReads: false });
+    await forbidWrites(left, signal, { allowsReads: false, excluded: [] });
     await expect(older.query('INSERT INTO w DEFAULT VALUES')).rejects.toThrow();
     await expect(write()).rejects.toMatchObject({ code: '25006' });
+    const overriding = await connect(locals[0]);
+    await expect(
+      overriding.query('BEGIN READ WRITE; INSERT INTO w DEFAULT VALUES'),
+    ).rejects.toMatchObject({ code: '25006' });
     await allowWrites(left);
     (await write()).close();
   });

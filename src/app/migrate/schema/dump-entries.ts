@@ -1,5 +1,6 @@
 /** Divides the verbose output of pg_restore into one entry for each object. */
 import { StatementSplitter } from '../../client/statement-splitter.ts';
+import { FENCE_NAME } from '../relations.ts';
 
 /** Quorate has one way to store tables, and a statistics object has its table's owner. */
 const IGNORED = /^SET default_table(?:space|_access_method) |^ALTER STATISTICS .* OWNER TO /;
@@ -52,7 +53,11 @@ export function parseDump(script: Buffer): Dump {
       if (!IGNORED.test(text)) statements.push(decoded(text));
     }
   }
-  return { preamble, entries: entries.map((entry) => withServerDependency(entry, entries)) };
+  // An earlier cut-over may have left its triggers behind.
+  const own = entries.filter(
+    ({ type, name }) => type !== 'TRIGGER' || !name.endsWith(` ${FENCE_NAME}`),
+  );
+  return { preamble, entries: own.map((entry) => withServerDependency(entry, entries)) };
 }
 
 /** pg_dump does not record that a user mapping needs its foreign server. */

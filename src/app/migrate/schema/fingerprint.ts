@@ -6,7 +6,7 @@ import type { Migration } from '../migration.ts';
 import { listed } from '../migration.ts';
 import { loadValue, saveValue } from '../record.ts';
 import type { Table } from '../relations.ts';
-import { IS_USER_SCHEMA, listTables } from '../relations.ts';
+import { FENCE_NAME, IS_USER_SCHEMA, listTables } from '../relations.ts';
 import type { Queries, ServerName } from '../server.ts';
 import { MigrationError } from '../server.ts';
 
@@ -37,7 +37,7 @@ const FINGERPRINT = `
     UNION ALL SELECT 'index ' || indexrelid::regclass::text, pg_get_indexdef(indexrelid)
       FROM relations r JOIN pg_index ON indrelid = r.oid WHERE indisvalid
     UNION ALL SELECT 'trigger ' || tgname || ' on ' || name, concat(tgenabled, pg_get_triggerdef(t.oid))
-      FROM relations r JOIN pg_trigger t ON tgrelid = r.oid WHERE NOT tgisinternal
+      FROM relations r JOIN pg_trigger t ON tgrelid = r.oid WHERE NOT tgisinternal AND tgname <> '${FENCE_NAME}'
     UNION ALL SELECT 'policy ' || polname || ' on ' || name, concat_ws(' ', polcmd, polpermissive, polroles,
         pg_get_expr(polqual, polrelid), pg_get_expr(polwithcheck, polrelid))
       FROM relations r JOIN pg_policy ON polrelid = r.oid

@@ -7,6 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
+import { FENCE_NAME } from '../relations.ts';
 import { MigrationError } from '../server.ts';
 
 const DUMP_MAX_BYTES = 256 << 20;
@@ -78,6 +79,7 @@ export async function dumpSchema(
     '--encoding=UTF8',
     '--no-publications',
     '--no-subscriptions',
+    `--exclude-schema=${FENCE_NAME}`,
     '--no-password',
     `--dbname=${CONNECTION_LIMITS}`,
     `--lock-wait-timeout=${LOCK_WAIT_MS}`,
