@@ -12,7 +12,12 @@ import { run, wait } from '../../base/steps.ts';
 import { addMs } from '../../base/timestamp.ts';
 import { coordTable, newestCoordTable } from '../coord/coord-tables.ts';
 import type { Outcome, OutcomeId } from '../coord/outcomes/outcome-rows.ts';
-import { RETENTION_MS, readOutcome, writeOutcome } from '../coord/outcomes/outcome-rows.ts';
+import {
+  RETENTION_MS,
+  SWEPT_MARKER_ID,
+  readOutcome,
+  writeOutcome,
+} from '../coord/outcomes/outcome-rows.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { TableCodec } from '../exec/tables/table-codec.ts';
@@ -109,7 +114,7 @@ function* decide(
   const known = yield* readOutcome(txn, outcomes, question);
   if (known !== undefined) return known;
   const now = must(txn.snapshotTs);
-  const { id, startedAt } = question;
+  const { owner, id, startedAt } = question;
   const offsetMicros = BigInt(Math.round(ctx.time.statement.dateOffsetMs * 1000));
   const oldest = microsOfTimestamp(addMs(now, -RETENTION_MS)) + offsetMicros;
   if (startedAt !== null && startedAt < oldest) {
@@ -117,6 +122,14 @@ function* decide(
     throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message, {
       detail: 'It started more than 24 hours ago, so its outcome may have been deleted.',
       hint: 'Check the data that the transaction would have written.',
+    });
+  }
+  const marker = { owner, id: SWEPT_MARKER_ID };
+  if (startedAt === null && (yield* readOutcome(txn, outcomes, marker)) !== undefined) {
+    const message = `the outcome of transaction "${id}" is not known without its start time`;
+    throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message, {
+      detail: 'It has no outcome, but outcomes older than 24 hours have been deleted.',
+      hint: 'Pass a time before the transaction began as the second argument, started_at.',
     });
   }
   yield* writeOutcome(txn, outcomes, question, {

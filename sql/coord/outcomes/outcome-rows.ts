@@ -13,6 +13,12 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 /** The time for which an outcome is guaranteed to be kept. */
 export const RETENTION_MS = 24 * 3_600_000;
 
+/**
+ * No transaction can have this id. The sweeper writes its row when it first deletes a commit of the role, and keeps it.
+ * From then on, a missing row does not prove that a transaction has not committed.
+ */
+export const SWEPT_MARKER_ID = '';
+
 export type Outcome = 'committed' | 'aborted';
 
 export interface OutcomeId {

@@ -1,6 +1,6 @@
 /**
  * Deletes the expired rows of `coord.outcomes` in one database. A node sweeps after it has started or has written an
- * outcome, and goes on until it finds the table empty. Sweeps on several nodes may overlap.
+ * outcome, and goes on until it finds only markers. Sweeps on several nodes may overlap.
  *
  * The age of a row is measured from its commit timestamp to a snapshot, so no single wall clock decides (CLOCK-4). If
  * the cluster's clock jumps forward, the sweeper follows it only at the rate of this node's monotonic clock.
@@ -18,7 +18,8 @@ import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { CoordDatabase } from '../coord-tables.ts';
 import { newestCoordTable } from '../coord-tables.ts';
-import { RETENTION_MS } from './outcome-rows.ts';
+import { RETENTION_MS, SWEPT_MARKER_ID, readOutcome, writeOutcome } from './outcome-rows.ts';
+import { microsOfTimestamp } from '../../exec/session-env.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { yieldToForeground } from '../../../base/run-queue.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -100,21 +101,38 @@ export class OutcomeSweeper {
   }
 
   async #sweepBatch(txn: SessionTxn, from: Key | undefined): Promise<Batch> {
-    const { span, fence } = await run(
-      newestCoordTable(this.#database, 'outcomes', this.#abort.signal),
-    );
+    const outcomes = await run(newestCoordTable(this.#database, 'outcomes', this.#abort.signal));
+    const { span, fence } = outcomes;
     // The table is another one if the extension has been dropped and created again.
     const start = from !== undefined && from > span.start && from < span.end ? from : span.start;
     const keys = await firstKeysIn(txn, { start, end: span.end }, BATCH_ROWS.value, fence);
     const versions = await txn.getVersions(keys, fence);
     const cutoff = addMs(this.#trusted(must(txn.snapshotTs)), -RETENTION_MS - MARGIN_MS);
-    const expired = keys.filter((_, i) => must(versions[i]?.ts) < cutoff);
+    const expired: Key[] = [];
+    const owners = new Set<number>();
+    let keptCount = 0;
+    for (const [i, key] of keys.entries()) {
+      const { value, ts } = must(versions[i]);
+      const [owner, id, hasCommitted] = outcomes.readRow({ key, value });
+      if (id === SWEPT_MARKER_ID) continue;
+      if (must(ts) >= cutoff) keptCount++;
+      else {
+        expired.push(key);
+        if (hasCommitted === true) owners.add(owner as number);
+      }
+    }
     // Only the deleted rows are validated, so that new outcomes between them cause no conflict.
     txn.forgetReads({ readCount: 0 });
     await txn.getVersions(expired, fence);
     for (const key of expired) await txn.delete(key, fence);
+    const micros = microsOfTimestamp(must(txn.snapshotTs));
+    for (const owner of owners) {
+      const marker = { owner, id: SWEPT_MARKER_ID };
+      if ((await run(readOutcome(txn, outcomes, marker))) === undefined)
+        await run(writeOutcome(txn, outcomes, marker, { outcome: 'committed', micros }));
+    }
     const next = keys.length < BATCH_ROWS.value ? undefined : keyAfter(must(keys.at(-1)));
-    return { keptCount: keys.length - expired.length, next };
+    return { keptCount, next };
   }
 
   #trusted(now: Timestamp): Timestamp {

@@ -109,6 +109,7 @@ describe('a restore', () => {
 
 describe('outcomes', () => {
   const COUNT = 'SELECT count(*) FROM coord.outcomes';
+  const KEPT = "SELECT id FROM coord.outcomes WHERE id <> ''";
 
   it('are swept after the retention, and an empty table is not read again', async () => {
     const harness = started(makeHarness());
@@ -124,12 +125,29 @@ describe('outcomes', () => {
     expect(await linesOf(session, COUNT)).toEqual(['1201']);
     await linesOf(session, "SELECT coord.transaction_outcome('b')");
     await pass(harness, 6, HOUR_MS);
-    expect(await linesOf(session, 'SELECT id FROM coord.outcomes')).toEqual(['b']);
+    expect(await linesOf(session, KEPT)).toEqual(['b']);
     await pass(harness, 26, HOUR_MS);
-    expect(await linesOf(session, COUNT)).toEqual(['0']);
+    expect(await linesOf(session, KEPT)).toEqual([]);
     const begin = vi.spyOn(harness.kv, 'begin');
     await pass(harness, 13, HOUR_MS);
     expect(begin).not.toHaveBeenCalled();
+  });
+
+  it('are not reported as aborted after their commit was swept', async () => {
+    const harness = started(makeHarness());
+    const session = await harness.open();
+    const ask = (args: string) => linesOf(session, `SELECT coord.transaction_outcome(${args})`);
+    await linesOf(session, 'CREATE EXTENSION coord; CREATE ROLE ann SUPERUSER');
+    await linesOf(session, "SELECT coord.name_transaction('paid')");
+    await linesOf(session, "SET ROLE ann; SELECT coord.transaction_outcome('never'); RESET ROLE");
+    await pass(harness, 70, HOUR_MS);
+    expect(await linesOf(session, KEPT)).toEqual([]);
+    for (const args of ["'paid'", "'paid', NULL", "'paid', now() - interval '71 h'"])
+      await expect(ask(args)).rejects.toMatchObject({ sqlState: '55000' });
+    expect(await ask("'new', now()")).toEqual(['aborted']);
+    expect(await ask("'new'")).toEqual(['aborted']);
+    await linesOf(session, 'SET ROLE ann');
+    expect(await ask("'never'")).toEqual(['aborted']);
   });
 
   it('outlast a jump of the clock, which also stops an open named transaction', async () => {
