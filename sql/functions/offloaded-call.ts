@@ -61,6 +61,7 @@ export interface CallRunner {
 
 const NAMED_SETTINGS = [
   'default_text_search_config',
+  'lc_monetary',
   'pg_trgm.similarity_threshold',
   'pg_trgm.word_similarity_threshold',
   'pg_trgm.strict_word_similarity_threshold',

@@ -57,6 +57,17 @@ export function numberTemplate(text: string): NumberTemplate {
   return templateCache.get(text) ?? templateCache.add(text, () => parse(text));
 }
 
+/** Replaces each `L` pattern with the currency symbol. */
+export function withCurrency(template: NumberTemplate, symbol: () => string): NumberTemplate {
+  if (!template.units.some(isCurrency)) return template;
+  const text = symbol();
+  return { ...template, units: template.units.map((unit) => (isCurrency(unit) ? { text } : unit)) };
+}
+
+function isCurrency(unit: Unit): boolean {
+  return 'pattern' in unit && unit.pattern === 'L';
+}
+
 function unitsOf(text: string): readonly Unit[] {
   return Array.from(text.matchAll(UNITS), ([, quoted, pattern, quote, other]): Unit => {
     if (pattern === undefined) {

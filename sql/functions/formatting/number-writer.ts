@@ -99,9 +99,6 @@ class NumberWriter {
       case 'G':
         this.#out += this.#isInNumber ? ',' : blank;
         return;
-      case 'L':
-        this.#out += ' ';
-        return;
       case 'RN':
       case 'rn': {
         const roman = pattern === 'RN' ? text : text.toLowerCase();

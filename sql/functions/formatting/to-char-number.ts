@@ -18,27 +18,23 @@ import type { Decimal } from '../../types/numeric/decimal.ts';
 import { roundHalfEven } from '../../types/numeric/rounding.ts';
 import { checkInt4, checkInt8 } from '../math/arithmetic.ts';
 import type { NumberTemplate } from './number-template.ts';
-import { numberTemplate } from './number-template.ts';
 import { romanNumber } from './number-words.ts';
 import { writeNumber } from './number-writer.ts';
 
 type Round = (value: Decimal, places: number) => Decimal;
 
-export function integerToChar(value: number, text: string): string {
-  const template = numberTemplate(text);
+export function integerToChar(value: number, template: NumberTemplate): string {
   if (template.isRoman) return roman(value, template);
   if (template.isScientific) return scientific(decimalOfInteger(value), template, roundToEven);
   return plain(decimalOfInteger(value), template);
 }
 
-export function bigintToChar(value: bigint, text: string): string {
-  const { shift } = numberTemplate(text);
-  checkInt8(value * pow10(shift));
-  return decimalToChar(makeDecimal(value, 0), text);
+export function bigintToChar(value: bigint, template: NumberTemplate): string {
+  checkInt8(value * pow10(template.shift));
+  return decimalToChar(makeDecimal(value, 0), template);
 }
 
-export function decimalToChar(value: Decimal, text: string): string {
-  const template = numberTemplate(text);
+export function decimalToChar(value: Decimal, template: NumberTemplate): string {
   if (template.isRoman) {
     const whole = decimalToBigint(roundDecimal(value, 0), 'integer');
     return roman(checkInt4(Number(whole)), template);
@@ -49,8 +45,7 @@ export function decimalToChar(value: Decimal, text: string): string {
 /**
  * Formats a float. Fractional digits are limited to the type's reliable precision of `digitCount` significant digits.
  */
-export function floatToChar(value: number, digitCount: 15 | 6, text: string): string {
-  const template = numberTemplate(text);
+export function floatToChar(value: number, digitCount: 15 | 6, template: NumberTemplate): string {
   if (template.isRoman) return roman(roundHalfEven(value), template);
   const exact = exactDecimal(template.hasShift ? value * 10 ** template.shift : value);
   if (template.isScientific) return scientific(exact, template, roundToEven);

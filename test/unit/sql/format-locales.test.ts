@@ -27,3 +27,15 @@ it.each([
     value,
   ]);
 });
+
+it.each([
+  ['C', ' '],
+  ['en_US.UTF-8', '$'],
+])('prints the currency symbol of %s for the pattern L', async (locale, symbol) => {
+  const session = await sessionWith(virtualEnv(new VirtualTime()), {});
+  await linesOf(session, `SET lc_monetary = '${locale}'`);
+  for (const type of ['int4', 'int8', 'numeric', 'float4', 'float8']) {
+    const query = `SELECT to_char(12::${type}, '"L"FML99l')`;
+    expect(await linesOf(session, query)).toEqual([`L${symbol}12${symbol}`]);
+  }
+});
