@@ -20,6 +20,8 @@ export interface PauseOptions {
   readonly replicatesBack: boolean;
   /** If true, clients can still connect to the old primary. */
   readonly allowsReads: boolean;
+  /** If true, the user copies the large objects, or does without them. */
+  readonly skipsLargeObjects: boolean;
   /** When the checksums are compared, relative to the pause. */
   readonly checksums: 'after' | 'during' | 'never';
   readonly timeoutMs: number;
@@ -57,6 +59,7 @@ export class WritePause {
   ): Promise<WritePause> {
     const relations = await storedRelations(link.publisher);
     await requireUnchangedSchema(migration, link.publisher);
+    await refuseLargeObjects(link, options);
     const sequences = await SequenceCopier.between(link.publisher, link.subscriber);
     if (sequences.missing.length > 0) {
       migration.print(
@@ -127,6 +130,7 @@ export class WritePause {
         `a table or sequence has just been created or dropped in ${publisher.name}.`,
       );
     }
+    await refuseLargeObjects(link, this.#options);
     report(`${subscriber.name} has all changes.`);
 
     this.#step = 'copying the sequences';
@@ -152,6 +156,22 @@ export class WritePause {
     this.#step = `checking that ${publisher.name} is not written`;
     await this.requireNoWritesAfter(position, signal);
     return position;
+  }
+}
+
+/** The subscriber's copies count too, because the publisher may have removed the originals. */
+async function refuseLargeObjects(
+  { publisher, subscriber }: Link,
+  { skipsLargeObjects }: PauseOptions,
+): Promise<void> {
+  if (skipsLargeObjects) return;
+  for (const server of [publisher, subscriber]) {
+    if ((await server.value('SELECT EXISTS (SELECT FROM pg_largeobject_metadata)')) !== 't')
+      continue;
+    throw new MigrationError(
+      `${server.name} has large objects, which are not replicated. Add --skip-large-objects, and copy them ` +
+        `from ${publisher.name} to ${subscriber.name} with pg_dump at the start of --on-switch.`,
+    );
   }
 }
 

@@ -60,6 +60,9 @@ const CUT_OVER_FLAGS = {
   'allow-reads': {
     description: 'Let clients still connect to the old database, and read it.',
   },
+  'skip-large-objects': {
+    description: 'Switch although there are large objects. Copy them yourself with `--on-switch`.',
+  },
   'on-pause': {
     value: 'command',
     description: "Shell command that pauses the application's writes.",

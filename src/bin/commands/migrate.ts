@@ -74,6 +74,7 @@ export function runCutOver(url: string, flags: CutOverFlags, to: ServerName): Pr
     checksums,
     replicatesBack: flags['replicate-back'],
     allowsReads: flags['allow-reads'],
+    skipsLargeObjects: flags['skip-large-objects'],
     timeoutMs: flags.timeout * 1000,
     isUndo: flags.undo,
     onPause: flags['on-pause'],

@@ -113,6 +113,20 @@ export function testMigrationFailures(shared: () => Servers): void {
     expect(await target.query('TABLE notes')).toEqual([['1']]);
   });
 
+  it('large objects in either database prevent the cut-over, unless they are skipped', async () => {
+    const unlink = 'SELECT lo_unlink(oid) FROM pg_largeobject_metadata';
+    await target.query('SELECT lo_create(0)');
+    expect(await migrate(1, ...CUT_OVER)).toContain('Quorate has large objects');
+    await target.query(unlink);
+    beforeQueries([FENCE, () => old.query('SELECT lo_create(0)')]);
+    const output = await migrate(1, ...CUT_OVER);
+    expect(output).toContain('PostgreSQL has large objects');
+    expect(output).toContain(UNDONE);
+    beforeQueries([/pg_prepared_xacts/, () => Promise.reject(new Error('reached the pause'))]);
+    expect(await migrate(1, ...CUT_OVER, '--skip-large-objects')).toContain('reached the pause');
+    await old.query(unlink);
+  });
+
   it('--timeout ends a statement that hangs in the old primary', async ({ onTestFinished }) => {
     const admin = shared().database('15', 'postgres');
     const blocker = await admin.connect();

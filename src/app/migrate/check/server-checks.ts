@@ -129,7 +129,7 @@ export async function checkDatabase(
       problem(
         LARGE_OBJECTS,
         'Logical replication does not carry them.',
-        `Add --skip '${LARGE_OBJECTS}', and copy them in the write pause, with this command at the start of --on-switch:`,
+        `Add --skip '${LARGE_OBJECTS}'. Cut over with --skip-large-objects, and with this command at the start of --on-switch:`,
         'pg_dump -Fc --data-only --blobs -N "*" POSTGRES_URL | pg_restore --single-transaction -d QUORATE_URL',
       ),
     );
