@@ -7,6 +7,7 @@
  * - Intervals compare by length, with 30 days to a month.
  * - Arrays compare element by element, with NULLs equal and last, then by length, then by dimensions.
  */
+import { COLLATED_LENGTH_MAX, tooLongToCollate } from './collation/collator.ts';
 import { compareDecimals, decimalKey, decimalToNumber } from './numeric/decimal.ts';
 import type { ArrayValue, Datum, Value } from './datum.ts';
 import type { SqlType } from './sql-type.ts';
@@ -18,13 +19,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
 import { intervalSpan } from './intervals/interval.ts';
 import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
-import {
-  localeComparator,
-  activeCollation,
-  fieldInOrder,
-  sortKeyFor,
-  tieBreakerOf,
-} from './text/collation.ts';
+import { localeComparator, activeCollation, fieldInOrder, sortKeyFor } from './text/collation.ts';
 import { moduleOf } from './modules/all-modules.ts';
 import type { Representation, RepresentedAs } from './modules/type-module.ts';
 import { elementOf, fieldsOf, isScalarType } from './sql-type.ts';
@@ -247,7 +242,10 @@ function collatedOrder(type: SqlType, collation: Collation): Order<string> {
     sortKeyFor(collation),
     comparedTextFor(type),
   ];
-  const looseKey = (text: string): string => `${keyOf(text)}\x01${tieBreakerOf(collation, text)}`;
+  const looseKey = (text: string): string => {
+    if (text.length > COLLATED_LENGTH_MAX) throw tooLongToCollate();
+    return `${keyOf(text)}\x01`;
+  };
   return {
     compare: (a, b) => compare(textOf(a), textOf(b)),
     groupKey:

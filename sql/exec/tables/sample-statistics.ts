@@ -5,6 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import type { ColumnStatistics, CommonValue } from '../../catalog/tables/statistics.ts';
 import { positionOf } from '../../catalog/tables/statistics.ts';
+import { COLLATED_LENGTH_MAX } from '../../types/collation/collator.ts';
 import { comparatorFor, groupKeyFor, isComparable } from '../../types/compare.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
@@ -67,7 +68,9 @@ function* numbered(values: readonly Datum[], type: SqlType): Work<Numbered> {
   let steps = stepsDone();
   for (let i = 0; i < values.length; i++) {
     const value = values[i] ?? null;
-    const key = value === null ? null : keyOf(value);
+    // A value that a locale may refuse to group counts as distinct.
+    const isLong = datumBytes(value) > COLLATED_LENGTH_MAX;
+    const key = value === null ? null : isLong ? {} : keyOf(value);
     let number = known.get(key);
     if (number === undefined) known.set(key, (number = firsts.push(value) - 1));
     numbers[i] = number;

@@ -3,6 +3,8 @@
  * another. Indexes store these keys, so they must never change: collator.test.ts pins a digest of them.
  */
 import { spend } from '../../../base/work-budget.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LocaleRules } from './locale-rules.ts';
 import { Segments } from './segments.ts';
 import type { Element } from './segments.ts';
@@ -27,16 +29,21 @@ export class Collator {
     this.#segments = new Segments(rules);
   }
 
-  /** Agrees with the order of the sort keys, but builds them only for strings with the same letters. */
+  /**
+   * Agrees with the order of the sort keys, but builds them only for strings with the same letters. Throws 54000 if the
+   * order depends on the part of a string that is not collated.
+   */
   readonly compare = (a: string, b: string): number => {
     if (a === b) return 0;
-    const order = this.#comparePrimaries(limited(a), limited(b));
+    const order = this.#comparePrimaries(a, b);
     if (order !== 0) return order;
     const [x, y] = [this.sortKey(a), this.sortKey(b)];
     return x < y ? -1 : Number(x > y);
   };
 
-  #comparePrimaries(a: string, b: string): number {
+  #comparePrimaries(wholeA: string, wholeB: string): number {
+    const a = limited(wholeA);
+    const b = limited(wholeB);
     const segments = this.#segments;
     const shortest = Math.min(a.length, b.length);
     let i = 0;
@@ -54,9 +61,12 @@ export class Collator {
         j += segment.length;
         y = segment.primary;
       }
-      if (m === x.length || n === y.length) return x.length - m - (y.length - n);
-      const order = x.charCodeAt(m) - y.charCodeAt(n);
-      if (order !== 0) return order;
+      const isAtEnd = m === x.length || n === y.length;
+      const order = isAtEnd ? x.length - m - (y.length - n) : x.charCodeAt(m) - y.charCodeAt(n);
+      if (order === 0 && !isAtEnd) continue;
+      if ((i === a.length && i < wholeA.length) || (j === b.length && j < wholeB.length))
+        throw tooLongToCollate();
+      return order;
     }
   }
 
@@ -142,6 +152,13 @@ export class Collator {
     if (strength >= 3) key += levelBytes(variants, lowerCase * caseFactor + COMMON);
     return hasFourth ? key + levelBytes(fourth, UNSHIFTED) : key;
   }
+}
+
+export function tooLongToCollate(): SqlError {
+  const message = `a locale cannot compare more than ${COLLATED_LENGTH_MAX} characters of a string`;
+  return new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message, {
+    hint: 'Use COLLATE "C", or compare a shorter part of the strings.',
+  });
 }
 
 function limited(text: string): string {

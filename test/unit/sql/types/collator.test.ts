@@ -96,5 +96,9 @@ it('decodes descending keys, which are ordered beyond the collated length', () =
       expect(compileKeyDecoder([column], [0])(key, 0, out)).toBe(key.length);
       return out;
     });
-  expect(decoded).toEqual(words.sort(localeComparator(collation)).reverse());
+  const compare = localeComparator(collation);
+  const isLong = (word: string): boolean => word.startsWith(long);
+  expect(decoded.filter(isLong)).toEqual([`${long}a`, `${long}B`]);
+  const others = words.filter((word) => word !== `${long}B`);
+  expect(decoded.filter((word) => word !== `${long}B`)).toEqual(others.sort(compare).reverse());
 });
