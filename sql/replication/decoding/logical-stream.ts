@@ -38,7 +38,7 @@ import { Pgoutput } from './pgoutput.ts';
 import { Output, type Plugin, type PluginHost } from './plugin.ts';
 import { withFullIdentity, type RelationChange } from './relation.ts';
 import type { LogicalStreamOptions, LogicalStreamPorts, OutputBatch } from './stream-api.ts';
-import { streamNames } from './stream-names.ts';
+import { StreamNames } from './stream-names.ts';
 import { canSplitUpdates, isKeyChange, TableRoute } from './table-route.ts';
 import { TestDecoding } from './test-decoding.ts';
 import { ValuePrinter } from './value-printer.ts';
@@ -65,6 +65,7 @@ export class LogicalStream {
   readonly #ports: LogicalStreamPorts;
   readonly #options: LogicalStreamOptions;
   readonly #out = new Output();
+  readonly #names: StreamNames;
   readonly #plugin: Plugin;
   readonly #batches = this.#run();
   #feed: DatabaseFeed<LazyRoute> | undefined;
@@ -94,10 +95,10 @@ export class LogicalStream {
     this.isBinary = options.plugin === 'pgoutput';
     this.#ports = ports;
     this.#options = options;
-    const names = streamNames(options.builtIns, () => must(this.#feed));
+    this.#names = new StreamNames(ports.kv, options, () => must(this.#feed));
     this.#plugin = PLUGINS[options.plugin]({
       out: this.#out,
-      printer: new ValuePrinter(options, names, this.#out.longValues),
+      printer: new ValuePrinter(options, this.#names, this.#out.longValues),
       options: options.options,
       warn: (message) => options.onWarning?.(message),
     });
@@ -185,6 +186,7 @@ export class LogicalStream {
       if (this.#openTs !== ts) this.#commit();
       if (this.#standalone?.ts !== ts) this.#sendStandalone(LSN_OFFSET.end);
       this.#currentTs = ts;
+      if (kind !== 'message' && this.#names.mustLoad(change)) await this.#names.load(ts);
       if (kind === 'truncate') this.#truncates.push(change);
       else if (kind === 'message') this.#sendMessage(change);
       else this.#send(ts, kind, feed.routeOf(change.table.id).get().changeOf(kind, change));

@@ -431,6 +431,24 @@ describe('the text plugins', () => {
     ]);
   });
 
+  it('name schemas and roles as of each commit', async () => {
+    const { run } = await setUp(`CREATE SCHEMA s; CREATE ROLE ann; CREATE DOMAIN who AS regrole;
+      CREATE TYPE pair AS (a who, b regnamespace[]);
+      CREATE TABLE t (s regnamespace, r regrole); CREATE TABLE nested (p pair[])`);
+    const texts = [
+      "INSERT INTO t VALUES ('s', 'ann')",
+      'ALTER SCHEMA s RENAME TO "S"',
+      'ALTER ROLE ann RENAME TO bob',
+      `INSERT INTO nested VALUES (ARRAY[('bob', '{"\\"S\\""}')::pair])`,
+      'DROP ROLE bob',
+    ];
+    const messages = await run(texts, 'wal2json', {});
+    expect(messages.map((each) => JSON.parse(String(each)).change[0].columnvalues)).toEqual([
+      ['s', 'ann'],
+      [expect.stringMatching(/^\{"\(bob,\W+S\W+$/)],
+    ]);
+  });
+
   it('skip what a table without replica identity cannot name, with one warning', async () => {
     const { run, warnings } = await setUp('CREATE TABLE k (n int); INSERT INTO k VALUES (1)');
     const options = { 'format-version': '2', 'include-transaction': 'off' };
