@@ -1,6 +1,6 @@
 /**
  * The row changes of a changing set of tables in one database, with the guarantees of `row-feed.ts`. The order is the
- * same too, except for updates that are split (`SPLIT_IN_PLACE`).
+ * same too, except for updates that are split (`SPLIT_IN_PLACE`). It also has transient rows (`transient-changes.ts`).
  *
  * It follows all descriptors of the database in the same key-value feed as the rows. A commit that changes descriptors
  * is applied only when everything before it has been delivered, so each batch is decoded by the catalog as of its
@@ -26,6 +26,7 @@ import {
 } from '../../base/timestamp.ts';
 import { isTruncated, type TableDescriptor, storageIdOf } from '../catalog/descriptors.ts';
 import { messagesOf, decodeMessageRow } from '../catalog/replication/message-rows.ts';
+import { TransientKeys } from '../catalog/replication/transient-rows.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import type { LogicalMessage } from '../functions/session-hooks.ts';
 import { readNoLaterThan } from './feed-snapshots.ts';
@@ -37,6 +38,7 @@ import {
 } from './followed-tables.ts';
 import { decodeChange, isRowChange, truncateOf, type RowChange } from './row-change.ts';
 import { RowOrder } from './row-order.ts';
+import { TransientChanges } from './transient-changes.ts';
 import { SPLIT_IN_PLACE, UniqueSwaps } from './unique-swaps.ts';
 
 export interface DatabaseFeedPorts extends SteadyFeedPorts {
@@ -95,6 +97,8 @@ export class DatabaseFeed<Route> {
   readonly #tables: FollowedTables<Route>;
   readonly #order: RowOrder;
   readonly #swaps: UniqueSwaps;
+  readonly #transientKeys: TransientKeys;
+  readonly #transients: TransientChanges;
   /** The timestamp of `#tables`, and the previous versions of the tables that the commit at it has changed. */
   #catalogTs: Timestamp;
   #replaced = new Map<number, TableDescriptor>();
@@ -132,6 +136,9 @@ export class DatabaseFeed<Route> {
     this.#tables = tables;
     this.#order = new RowOrder(ports.scratch);
     this.#swaps = new UniqueSwaps(this.#order, SPLIT_IN_PLACE);
+    const keys = (this.#transientKeys = new TransientKeys(options.database));
+    const { signal } = options;
+    this.#transients = new TransientChanges({ kv: ports.kv, keys, order: this.#order, signal });
     this.#catalogTs = this.#fetchedTs = catalogTs;
     this.#received = this.#resolved = options.after;
   }
@@ -153,10 +160,10 @@ export class DatabaseFeed<Route> {
 
   /** Waits until there are changes or the resolved timestamp has risen. Calls must not overlap. */
   async next(): Promise<DatabaseBatch> {
-    // Changes arrive in the order of delivery, so a large transaction need not be sorted again unless it swaps keys.
-    while (this.#received <= this.#resolved && (this.#order.isEmpty || this.#swaps.isPending))
+    // Changes arrive in the order of delivery, so a large transaction is usually passed on before its end is known.
+    while (this.#received <= this.#resolved && (this.#order.isEmpty || this.#isOrderOpen))
       await this.#receive();
-    const upTo = (this.#received + Number(!this.#swaps.isPending)) as Timestamp;
+    const upTo = (this.#received + Number(!this.#isOrderOpen)) as Timestamp;
     const { changes, resolved } = await this.#order.take(upTo);
     // A closed spool looks empty, which must not pass for the end of a transaction.
     this.#checkOpen();
@@ -175,6 +182,11 @@ export class DatabaseFeed<Route> {
     this.#isClosed = true;
     this.#source?.close();
     this.#order.close();
+  }
+
+  /** Whether later changes of an unfinished transaction may precede some that are in `#order`. */
+  get #isOrderOpen(): boolean {
+    return this.#swaps.isPending || this.#transients.lastTs > this.#received;
   }
 
   #checkOpen(): void {
@@ -196,6 +208,7 @@ export class DatabaseFeed<Route> {
     const schemaChange = fetched[count];
     const upTo = schemaChange === undefined ? this.#fetchedTs : justBefore(schemaChange.ts);
     this.#swaps.finishUpTo(upTo);
+    if (!this.#transients.isEmpty) await this.#transients.flush();
     await this.#order.flush();
     this.#received = maxTimestamp(this.#received, upTo);
     if (schemaChange !== undefined && upTo <= this.#resolved)
@@ -203,8 +216,14 @@ export class DatabaseFeed<Route> {
   }
 
   #receiveMessage(change: FeedChange): void {
-    const isNew = change.value !== undefined && change.old === undefined;
-    if (isNew && change.ts > this.#resolved) this.#order.push(change, RANK.catalog);
+    if (change.value === undefined || change.ts <= this.#resolved) return;
+    const rowKey = this.#transientKeys.rowKeyOf(change.key);
+    if (rowKey === undefined) {
+      if (change.old === undefined) this.#order.push(change, RANK.catalog);
+      return;
+    }
+    const followed = this.#tables.at(rowKey);
+    if (followed !== undefined) this.#transients.add(followed.table, rowKey, change);
   }
 
   #receiveRow(change: FeedChange): void {
@@ -258,7 +277,7 @@ export class DatabaseFeed<Route> {
     this.#checkOpen();
     const spans = [
       this.#catalogSpan,
-      ...(wantsMessages ? [messagesOf(database)] : []),
+      wantsMessages ? messagesOf(database) : this.#transientKeys.span,
       ...this.#spans,
     ];
     const after = this.#fetchedTs;
@@ -301,8 +320,13 @@ export class DatabaseFeed<Route> {
 
   #decode(change: FeedChange): RowChange | FeedMessage {
     const { key, ts, value } = change;
-    if (key < TABLES_SPAN.start)
-      return { kind: 'message', ts, ...decodeMessageRow({ key, value: must(value) }) };
+    if (key < TABLES_SPAN.start) {
+      const rowKey = this.#transientKeys.rowKeyOf(key);
+      if (rowKey === undefined)
+        return { kind: 'message', ts, ...decodeMessageRow({ key, value: must(value) }) };
+      const { table } = must(this.#tables.at(rowKey));
+      return { ...decodeChange({ ...change, key: rowKey }, table, table), isTransient: true };
+    }
     const { table } = must(this.#tables.at(change.key));
     const replaced = change.ts === this.#catalogTs ? this.#replaced.get(table.id) : undefined;
     return decodeChange(change, table, replaced ?? table);

@@ -21,6 +21,8 @@ export interface RowChange {
   /** The table just before the commit, and the old row of an update or delete, with a value for each of its columns. */
   readonly oldTable: TableDescriptor;
   readonly old: Row | undefined;
+  /** True for the insert and the delete of a row that did not outlast its transaction. */
+  readonly isTransient?: boolean;
 }
 
 export function decodeChange(

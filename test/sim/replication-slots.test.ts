@@ -384,3 +384,22 @@ it('keeps logical decoding messages for the slots of their database, but deletes
   const changes = "pg_logical_slot_get_changes('s', NULL, NULL, 'include-xids', '0')";
   expect(await sql(`SELECT split_part(data, ':', -1) FROM ${changes}`)).toBe('1 BEGIN 2 3 COMMIT');
 });
+
+it('sends the rows that a transaction inserts and deletes, even if it began before the slot', async () => {
+  const { world, sql, connect, stream, startSweeper } = await start(3);
+  const writer = await connect(2);
+  const transient = (id: number, bytes = 1): string =>
+    `INSERT INTO t VALUES (${id}, repeat('x', ${bytes})); DELETE FROM t WHERE id = ${id}`;
+  await writer.query(`BEGIN; ${transient(1)}`);
+  await sql(CREATE);
+  expect(await writer.query('COMMIT')).toEqual(['COMMIT']);
+  await sql(transient(2, 500_000));
+  await sql(transient(1));
+  expect(await sql(transient(3, 17 << 20))).toContain('54000');
+  for (const id of [1, 2, 3]) startSweeper(id);
+  await world.run(16_000);
+  const consumer = await stream(3);
+  await consumer.until(() => commits(consumer).length === 3);
+  expect(insertedIds(consumer)).toEqual([1, 1, 2, 2, 1, 1]);
+  expect(consumer.changes.some(({ text }) => text.includes('x'.repeat(500_000)))).toBe(true);
+});

@@ -28,10 +28,16 @@ const LAST_OWN_OFFSET = 1001;
 const SHARED_OFFSETS = {
   message: 1002,
   truncate: 1002,
+  'transient insert': 1002,
   delete: 1002,
   update: 1004,
   insert: 1006,
 } as const;
+/** After the insert of a transient row, later kinds move up, so that its delete has a higher offset. */
+const TRANSIENT_SHIFT = 2;
+
+export type ChangeKind = keyof typeof SHARED_OFFSETS;
+
 /** The number of timestamps whose LSNs share their upper 32 bits. */
 const TICKS_PER_HALF = 2 ** 32 / OFFSETS;
 /** PostgreSQL reserves the lower transaction ids. */
@@ -66,11 +72,13 @@ export function lsnLow(ts: Timestamp, offset: number): number {
  */
 export function nextOffset(
   previous: number,
-  kind: keyof typeof SHARED_OFFSETS,
+  kind: ChangeKind,
   resumedAt: number | undefined,
+  followsTransient: boolean,
 ): number {
   if (previous < LAST_OWN_OFFSET) return previous + 1;
-  const shared = SHARED_OFFSETS[kind];
+  const isShifted = followsTransient && kind !== 'transient insert';
+  const shared = SHARED_OFFSETS[kind] + (isShifted ? TRANSIENT_SHIFT : 0);
   return Math.max(previous, shared === resumedAt ? shared + 1 : shared);
 }
 

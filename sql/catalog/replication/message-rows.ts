@@ -17,7 +17,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LogicalMessage } from '../../functions/session-hooks.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-const MESSAGE_BYTES_MAX = 16 << 20;
+export const MESSAGE_BYTES_MAX = 16 << 20;
 const NUMBER_DIGITS = 16;
 const TRANSACTIONAL = 't';
 /** Sorts before `TRANSACTIONAL`, so that such a message never interrupts a transaction with the same timestamp. */

@@ -359,8 +359,15 @@ export class ReferentialActionHandler implements EventHandler {
     const { tables, ctx } = this.#context.ports;
     const watcher = yield* this.#context.watcherOf(scope, table);
     const checks = tables.checksOf(table, ctx);
-    const { lockGuard, keyChanges } = tables;
-    return new TableWriter(table, { ...shared, checks, watcher, lockGuard, keyChanges });
+    const { lockGuard, keyChanges, transientRows } = tables;
+    return new TableWriter(table, {
+      ...shared,
+      checks,
+      watcher,
+      lockGuard,
+      keyChanges,
+      transientRows,
+    });
   }
 }
 

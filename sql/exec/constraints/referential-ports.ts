@@ -13,6 +13,7 @@ import type { CompiledCheck } from '../tables/row-entries.ts';
 import type { TriggerHost } from '../triggers/trigger-host.ts';
 import type { RowRead, RowWrite } from '../scan-tally.ts';
 import type { KeyChanges } from '../tables/key-changes.ts';
+import type { TransientRows } from '../tables/table-writer.ts';
 
 /** Access to tables that a statement does not name, but reaches through foreign keys or triggers. */
 export interface RelatedTables {
@@ -47,6 +48,8 @@ export interface RelatedTables {
   readonly lockGuard?: LockGuard;
   /** Absent without a session. */
   readonly keyChanges?: KeyChanges;
+  /** Absent without a session. */
+  readonly transientRows?: TransientRows;
   /** The deferred constraint checks of the transaction. */
   readonly deferred: DeferredConstraints;
 }

@@ -134,6 +134,13 @@ export interface RowWatcher {
   afterWrite(): MaybePromise<void>;
 }
 
+/** Keeps the rows that a transaction inserts and deletes, for replication slots. */
+export interface TransientRows {
+  /** Whether the deletion of the row with this key must be preceded by `record`. */
+  mayBeTransient(key: Key): boolean;
+  record(codec: TableCodec, key: Key, row: Row): Steps<void>;
+}
+
 export interface WriterPorts {
   readonly txn: KvTxn;
   /** Answers the uniqueness checks in place of `txn`, for a caller that has read the keys in advance. */
@@ -158,6 +165,8 @@ export interface WriterPorts {
   readonly written?: RowKeySet | undefined;
   /** Needed by a writer that may update or delete the row of a cursor. */
   readonly keyChanges?: KeyChanges | undefined;
+  /** Needed by a writer that may delete the row of a published table. */
+  readonly transientRows?: TransientRows | undefined;
 }
 
 interface CheckedRows {
@@ -541,6 +550,13 @@ export class TableWriter {
 
   /** The part of `remove` that deletes the row and its index entries. The row must be whole. */
   erase(key: Key, before: Row): MaybePromise<void> {
+    const { transientRows } = this.#ports;
+    if (transientRows?.mayBeTransient(key) !== true) return this.#erase(key, before);
+    const recording = run(transientRows.record(this.codec, key, before));
+    return thenMaybe(recording, this.#erase.bind(this, key, before));
+  }
+
+  #erase(key: Key, before: Row): MaybePromise<void> {
     this.#ports.written?.add(key);
     this.#ports.keyChanges?.add(this.table, key, undefined);
     return applyWrites(

@@ -203,6 +203,7 @@ export function writerFor(
     txn: txnOf(frame),
     lockGuard: execution.related.lockGuard,
     keyChanges: execution.related.keyChanges,
+    transientRows: execution.related.transientRows,
     lock: execution.lock,
     format: execution.evalContext,
     shapes,

@@ -83,7 +83,7 @@ export class ReplicaStatement {
     yield* scope.begin();
     const shape = { table, supplied: columns };
     const format = work.ports.ctx;
-    const { lockGuard } = ctx.related;
+    const { lockGuard, transientRows } = ctx.related;
     const ports = {
       txn,
       reads: this.#reads,
@@ -91,6 +91,7 @@ export class ReplicaStatement {
       format,
       isInBlock: false,
       lockGuard,
+      transientRows,
     };
     const shapes = { insert: shape, update: shape };
     const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {

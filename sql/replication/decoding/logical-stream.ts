@@ -28,6 +28,7 @@ import {
 import type { TableSelector } from '../../feed/followed-tables.ts';
 import type { RowChange } from '../../feed/row-change.ts';
 import {
+  type ChangeKind,
   formatLsn,
   LSN_OFFSET,
   lsnOf,
@@ -74,6 +75,8 @@ export class LogicalStream {
   #offset: number = LSN_OFFSET.begin;
   /** The offset of the consumer's starting position, if that lies within the open transaction. */
   #resumedAt: number | undefined;
+  /** Whether the open transaction has sent the insert of a transient row. */
+  #hasTransient = false;
   /** The transaction that is being decoded. All earlier ones are complete in the output. */
   #currentTs = TS_ZERO;
   /** The truncates of the current transaction. Foreign keys require them to be sent in one message. */
@@ -189,7 +192,10 @@ export class LogicalStream {
       if (kind !== 'message' && this.#names.mustLoad(change)) await this.#names.load(ts);
       if (kind === 'truncate') this.#truncates.push(change);
       else if (kind === 'message') this.#sendMessage(change);
-      else this.#send(ts, kind, feed.routeOf(change.table.id).get().changeOf(kind, change));
+      else {
+        const place = kind === 'insert' && change.isTransient === true ? 'transient insert' : kind;
+        this.#send(ts, place, feed.routeOf(change.table.id).get().changeOf(kind, change));
+      }
       if (this.#isFull()) yield this.#out.take(justBefore(ts));
     }
     if ((this.#truncates[0]?.ts ?? TS_MAX) <= resolved) yield* this.#sendTruncates();
@@ -212,7 +218,7 @@ export class LogicalStream {
   }
 
   /** `kind` determines the change's place in the transaction. A row filter may have given `change` another kind. */
-  #send(ts: Timestamp, kind: RowChange['kind'], change: RelationChange | undefined): void {
+  #send(ts: Timestamp, kind: ChangeKind, change: RelationChange | undefined): void {
     if (change !== undefined) this.#plugin.change(ts, this.#nextOffset(ts, kind), change);
   }
 
@@ -233,16 +239,18 @@ export class LogicalStream {
   }
 
   /** Begins the transaction if this is its first change. */
-  #nextOffset(ts: Timestamp, kind: RowChange['kind'] | 'message'): number {
+  #nextOffset(ts: Timestamp, kind: ChangeKind): number {
     if (this.#openTs === undefined) {
       this.#sendStandalone(LSN_OFFSET.beforeBegin);
       this.#plugin.begin(ts);
       this.#openTs = ts;
       this.#offset = LSN_OFFSET.begin;
+      this.#hasTransient = false;
       const { requested } = this.#options;
       this.#resumedAt = requested === undefined ? undefined : offsetWithin(ts, requested);
     }
-    return (this.#offset = nextOffset(this.#offset, kind, this.#resumedAt));
+    this.#hasTransient ||= kind === 'transient insert';
+    return (this.#offset = nextOffset(this.#offset, kind, this.#resumedAt, this.#hasTransient));
   }
 
   #commit(): void {

@@ -19,6 +19,7 @@ import type { Row } from '../../types/datum.ts';
 import { executionOf } from '../run/execution.ts';
 import { noteDependencies, checkReadOnly, openPlan, shareParents } from '../run/open-plan.ts';
 import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
+import { deletesOwnRow } from '../run/program-runner.ts';
 import type { Job } from '../run/job.ts';
 import type { RowStream } from '../run/row-stream.ts';
 import { type DataStatement, restarting } from '../run/statement-restart.ts';
@@ -274,9 +275,10 @@ class NestedRun implements DataStatement<NestedRows> {
       if (links !== undefined && (!program.hasTriggers || (yield* mayFireTriggers(ctx, program)))) {
         let args = program.bind(frame, links, ctx.triggers);
         if (args instanceof Suspended) args = yield* args.steps;
-        let row = args && program.runIn(frame, args);
+        const isDeclined = deletesOwnRow(ctx, args);
+        let row = args && !isDeclined ? program.runIn(frame, args) : undefined;
         if (row instanceof Promise) row = yield* wait(row);
-        if (row !== undefined || !(program.isQuery || args?.isRefused === true)) {
+        if (row !== undefined || !(isDeclined || program.isQuery || args?.isRefused === true)) {
           const count = row === undefined ? 0 : 1;
           if (args !== undefined)
             ctx.related.countChanges(program.compiled.table.id, args.write, count);

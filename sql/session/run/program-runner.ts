@@ -158,7 +158,7 @@ function* runChange(
       tryDefer(ctx, program, args)
     )
       return changed(ctx, plan, route, NO_ROW, 'update');
-    if (program.hasTriggers) return undefined;
+    if (program.hasTriggers || deletesOwnRow(ctx, args)) return undefined;
     if (ctx.block === undefined) {
       // A leader refuses an INSERT mostly because a check fails, so its checks are then not worth presuming.
       const isLikelyToFail = isRefused && program.compiled.change.kind === 'insert';
@@ -182,6 +182,15 @@ function* runChange(
       yield* checkSchemaOfRejection(error, program.table, frame.execution);
     throw error;
   }
+}
+
+/** Such a change needs the operators, which keep the row for replication slots. */
+export function deletesOwnRow(
+  { related }: Pick<SessionContext, 'related'>,
+  args: ChangeArguments | undefined,
+): boolean {
+  if (args?.write !== 'delete' || args.key === undefined) return false;
+  return related.transientRows?.mayBeTransient(args.key) === true;
 }
 
 /** Records why a change has not run at its leader. Returns true if the leader has refused it. */

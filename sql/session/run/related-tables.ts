@@ -19,6 +19,7 @@ import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { compiledChecks } from '../../exec/tables/row-entries.ts';
 import { checksOf } from '../../compile/table-checks.ts';
+import { TransientRecorder } from './transient-recorder.ts';
 import { frameOf } from '../../compile/frame.ts';
 
 export function relatedTables(
@@ -52,6 +53,7 @@ export function relatedTables(
     triggers,
     lockGuard: new SessionLockGuard(ctx),
     keyChanges: ctx.portals.keyChanges,
+    transientRows: new TransientRecorder(ctx),
     countChanges(id, kind, rows): void {
       ctx.block?.changes.add(id, kind, rows);
       if (rows > 0 && ctx.isInRoutine) triggers.noteWritten(id);

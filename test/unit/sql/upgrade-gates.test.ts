@@ -157,3 +157,15 @@ it('records the index and the schema that a literal names only once the upgrade 
   await run(`DROP VIEW v; ${create}`);
   for (const drop of drops) await expect(run(drop)).rejects.toThrow('other objects depend on it');
 });
+
+it.each([
+  [OLD, '0'],
+  [NEW, '4'],
+])('copies a transient row only after the upgrade (version %i)', async (version, count) => {
+  const run = await openAt(version, 'CREATE TABLE t (id int PRIMARY KEY)');
+  await run("SELECT pg_create_logical_replication_slot('s', 'test_decoding')");
+  await run('INSERT INTO t VALUES (1); DELETE FROM t');
+  expect(await run("SELECT count(*) FROM pg_logical_slot_peek_changes('s', NULL, NULL)")).toEqual([
+    count,
+  ]);
+});

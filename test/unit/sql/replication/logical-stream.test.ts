@@ -401,6 +401,131 @@ describe('pgoutput', () => {
   });
 });
 
+describe('a row that its transaction inserts and deletes', () => {
+  const SLOT = "SELECT pg_create_logical_replication_slot('s', 'pgoutput')";
+  const OUTBOX = `CREATE TABLE o (id int PRIMARY KEY, u int UNIQUE); INSERT INTO o VALUES (1, 1), (2, 2); ${ALL}`;
+
+  async function changesOf(schema: string, ...texts: string[]): Promise<string[]> {
+    const { sql, published } = await setUp(`${OUTBOX} ${schema}`);
+    await sql(SLOT);
+    return (await published(...texts)).filter((line) => !line.startsWith('R'));
+  }
+
+  it.each([
+    ['by key', '', 'DELETE FROM o WHERE id = 5'],
+    ['by a scan', '', 'DELETE FROM o WHERE u % 5 = 0'],
+    ['in a routine', '', 'DO $$ BEGIN DELETE FROM o WHERE id = 5; END $$'],
+    ['by MERGE', '', 'MERGE INTO o USING (VALUES (5)) v (n) ON id = n WHEN MATCHED THEN DELETE'],
+    [
+      'by a trigger',
+      `CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN DELETE FROM o WHERE id = NEW.id; RETURN NULL; END';
+       CREATE TRIGGER f AFTER INSERT ON o FOR EACH ROW EXECUTE FUNCTION f()`,
+      '',
+    ],
+  ])('is sent each time that it is deleted %s', async (_how, schema, deletion) => {
+    const text = `INSERT INTO o VALUES (5, 50); ${deletion}`;
+    const once = ['I o N(5,50)', 'D o K(5,)'];
+    expect(await changesOf(schema, text, text)).toEqual([...once, ...once]);
+  });
+
+  it('is sent after a cascade, from a partition, and without a key', async () => {
+    const schema = `${PARTITIONED} CREATE TABLE c (o int REFERENCES o ON DELETE CASCADE);
+      ALTER TABLE c REPLICA IDENTITY FULL`;
+    const texts = [
+      'INSERT INTO c VALUES (1); DELETE FROM o WHERE id = 1',
+      "INSERT INTO m VALUES (3, 'a'); DELETE FROM m",
+    ];
+    expect(await changesOf(schema, ...texts)).toEqual([
+      'I c N(1)',
+      'D c O(1)',
+      'D o K(1,)',
+      'I m1 N(a,3)',
+      'D m1 K(,3)',
+    ]);
+  });
+
+  it('follows a truncate, and precedes the rows that take its keys', async () => {
+    const again = 'INSERT INTO o VALUES (1, 2); DELETE FROM o; INSERT INTO o VALUES (1, 3), (4, 2)';
+    expect(await changesOf('', `TRUNCATE o; ${again}`)).toEqual([
+      'T o',
+      'I o N(1,2)',
+      'D o K(1,)',
+      'I o N(1,3)',
+      'I o N(4,2)',
+    ]);
+  });
+
+  it.each([
+    ['UPDATE o SET u = 9 WHERE id = 1; DELETE FROM o WHERE id = 1', ['D o K(1,)']],
+    [
+      'UPDATE o SET u = 9 WHERE id = 1; INSERT INTO o VALUES (5, 1); DELETE FROM o WHERE id = 5',
+      ['U o N(1,9)'],
+    ],
+    [
+      'INSERT INTO o VALUES (5, 9); DELETE FROM o WHERE u = 9; INSERT INTO o VALUES (6, 9); DELETE FROM o WHERE u = 9',
+      ['I o N(5,9)', 'D o K(5,)'],
+    ],
+    [
+      'BEGIN; INSERT INTO o VALUES (5, 9); SAVEPOINT s; DELETE FROM o WHERE id = 5; ROLLBACK TO s; COMMIT',
+      ['I o N(5,9)'],
+    ],
+    ['INSERT INTO o VALUES (5, 9); DELETE FROM o WHERE id = 5; ALTER TABLE o ADD n int', []],
+  ])('never collides at a subscriber: %s', async (text, expected) => {
+    expect(await changesOf('', text)).toEqual(expected);
+  });
+
+  it('leaves a subscriber with the same rows after any three statements', async () => {
+    const { sql, published } = await setUp(OUTBOX);
+    await sql(SLOT);
+    const statements = [
+      'INSERT INTO o VALUES (3, 3) ON CONFLICT DO NOTHING',
+      'INSERT INTO o VALUES (4, 1) ON CONFLICT DO NOTHING',
+      'INSERT INTO o VALUES (1, 3) ON CONFLICT DO NOTHING',
+      'UPDATE o SET u = u * 100 + id',
+      'UPDATE o SET id = id + 10 WHERE u = 1',
+      'DELETE FROM o WHERE id = 1',
+    ];
+    const texts = statements
+      .flatMap((a) => statements.flatMap((b) => statements.map((c) => `${a}; ${b}; ${c}`)))
+      .flatMap((text) => [
+        `${text}; DELETE FROM o WHERE id <> 2 AND id <> 1`,
+        'DELETE FROM o; INSERT INTO o VALUES (1, 1), (2, 2)',
+      ]);
+    const rows = new Map([['1', '1']]).set('2', '2');
+    for (const line of (await published(...texts)).filter((each) => !each.startsWith('R'))) {
+      const [id = '', u] = line.match(/-?\d+/g) ?? [];
+      expect(rows.delete(id), line).toBe(!line.startsWith('I'));
+      if (u === undefined) continue;
+      expect([...rows.values()], line).not.toContain(u);
+      rows.set(id, u);
+    }
+    expect(Object.fromEntries(rows)).toEqual({ 1: '1', 2: '2' });
+  });
+
+  it('is deleted at a higher LSN, however the stream is divided into batches', async () => {
+    const { kv, sql, read } = await setUp(OUTBOX);
+    await sql(SLOT);
+    const after = kv.now();
+    await sql(`INSERT INTO o SELECT g, g FROM generate_series(3, 1102) g; DELETE FROM o WHERE id > 1;
+      UPDATE o SET u = 0; INSERT INTO o VALUES (1102, 1)`);
+    const lines = async (): Promise<string[]> =>
+      (await read(after, 'test_decoding', {})).map(
+        ({ offset, bytes }) =>
+          `${offset} ${/INSERT|UPDATE|DELETE|COMMIT/.exec(String(bytes))?.[0]}`,
+      );
+    const whole = await lines();
+    expect(whole).toHaveLength(2205);
+    expect([...new Set(whole.slice(1001))]).toEqual([
+      '1002 INSERT',
+      '1004 DELETE',
+      '1006 UPDATE',
+      '1008 INSERT',
+      '1016 COMMIT',
+    ]);
+    expect(await withBulkSizes({ feedBatchBytes: 5000 }, lines)).toEqual(whole);
+  });
+});
+
 describe('the text plugins', () => {
   it('print object names and valid JSON for any name or value', async () => {
     const { run } = await setUp(`CREATE SCHEMA "a b"; CREATE TYPE "a b"."c""d" AS ENUM ('x');
