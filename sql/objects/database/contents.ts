@@ -35,7 +35,18 @@ import { kindOfDescriptor } from '../../ddl/object-kind.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE } from '../../types/sql-type.ts';
+import {
+  REGCLASS,
+  REGCOLLATION,
+  REGCONFIG,
+  REGDICTIONARY,
+  REGOPER,
+  REGOPERATOR,
+  REGPROC,
+  REGPROCEDURE,
+  REGTYPE,
+} from '../../types/sql-type.ts';
+import { isSearchObject } from '../../catalog/types/search-objects.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { removeReplicaCount, inheritReplicaCount } from '../table/table-replicas.ts';
 import { nameEntriesOf } from '../../catalog/namespaces.ts';
@@ -45,15 +56,24 @@ import { BulkDecoder } from '../../catalog/store/bulk-decoder.ts';
 import { visitRowsIn } from '../../catalog/store/catalog-reads.ts';
 
 /**
- * The OIDs of the types whose values are object ids. Such values would be wrong in a copy, where objects have new ids.
+ * The types whose values are object ids. Such values would be wrong in a copy, where objects have new ids.
  */
-const OBJECT_ID_TYPES = new Set(
-  [REGCLASS, REGCOLLATION, REGPROC, REGPROCEDURE, REGTYPE].map(({ oid }) => oid),
-);
+const OBJECT_ID_TYPES = [
+  REGCLASS,
+  REGCOLLATION,
+  REGOPER,
+  REGOPERATOR,
+  REGPROC,
+  REGPROCEDURE,
+  REGTYPE,
+];
+/** Their values are safe while they can name only built-in objects. */
+const SEARCH_ID_TYPES = [REGCONFIG, REGDICTIONARY];
 
 interface Copy {
   readonly editor: SchemaEditor;
   readonly ids: IdMap;
+  readonly rejectedTypes: readonly SqlType[];
   readonly from: DatabaseKeys;
   readonly to: DatabaseKeys;
 }
@@ -76,7 +96,9 @@ export function* copyContents(
     newIds.set(each.id, yield* editor.newObjectId(undefined, partitionGroupOf(database, each)));
   }
   const ids = idMapOf((id) => newIds.get(id));
-  const copy = { editor, ids, from, to };
+  const hasSearchObjects = all.some((each) => isSearchObject(each) && newIds.has(each.id));
+  const rejectedTypes = [...OBJECT_ID_TYPES, ...(hasSearchObjects ? SEARCH_ID_TYPES : [])];
+  const copy = { editor, ids, rejectedTypes, from, to };
   yield* writeDatabaseExists(txn, database, true);
   for (const descriptor of all) {
     yield* writeCopy(editor, database, remapDescriptor(kinds, descriptor, ids));
@@ -174,7 +196,7 @@ export function* storedIn(
   return all.filter((descriptor) => descriptor.kind !== 'roles');
 }
 
-function* copyTable({ editor, ids }: Copy, table: TableDescriptor): Steps<void> {
+function* copyTable({ editor, ids, rejectedTypes }: Copy, table: TableDescriptor): Steps<void> {
   const { txn, rows } = editor.ports;
   const tableId = ids(table.id);
   for (const { id: indexId } of table.indexes.filter(({ isBuilding }) => isBuilding)) {
@@ -182,18 +204,22 @@ function* copyTable({ editor, ids }: Copy, table: TableDescriptor): Steps<void> 
     const build = encodeGarbage({ tableId, indexId });
     yield* wait(txn.put(buildKey(tableId, indexId), build, undefined));
   }
-  yield* rejectObjectIdColumns(editor, table);
+  yield* rejectObjectIdColumns(editor, table, rejectedTypes);
   yield* rows.copyRows(table, tableId);
 }
 
-function containsObjectIds({ oid, element, fields = [] }: SqlType): boolean {
+function containsAny({ oid, element, fields = [] }: SqlType, types: readonly SqlType[]): boolean {
   const parts = [...(element === undefined ? [] : [element]), ...fields.map(({ type }) => type)];
-  return OBJECT_ID_TYPES.has(oid) || parts.some(containsObjectIds);
+  return types.some((each) => each.oid === oid) || parts.some((part) => containsAny(part, types));
 }
 
-function* rejectObjectIdColumns({ ports }: SchemaEditor, table: TableDescriptor): Steps<void> {
+function* rejectObjectIdColumns(
+  { ports }: SchemaEditor,
+  table: TableDescriptor,
+  types: readonly SqlType[],
+): Steps<void> {
   const { schema, name, columns } = table;
-  const column = columns.find(({ type }) => containsObjectIds(type));
+  const column = columns.find(({ type }) => containsAny(type, types));
   if (column === undefined || (yield* ports.rows.isEmpty(table))) return;
   throw notSupported(
     `cannot copy the rows of table "${schema}.${name}" because column "${column.name}" contains OIDs`,
