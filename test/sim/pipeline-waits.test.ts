@@ -79,7 +79,7 @@ async function start(): Promise<{ simulated: SimulatedCluster; machines: Machine
 function outcomeOf(session: Session, text: string): Promise<string> {
   return session.query(text).then(
     () => 'ok',
-    (error: { sqlState: string }) => error.sqlState,
+    (error: unknown) => (error as { sqlState: string }).sqlState,
   );
 }
 
