@@ -126,6 +126,7 @@ const READ = {
   isEarly: BOOL,
   voter: optional(VOTER),
   isConfirmed: LOCAL,
+  origin: LOCAL,
 };
 const COMMIT = {
   ...OF_ATTEMPT,

@@ -49,6 +49,8 @@ export interface GetRequest extends Routed {
   readonly voter?: VoterTerm | undefined;
   /** The leader sets this in its copy of a latest read that has waited for its confirmation. It is never encoded. */
   readonly isConfirmed?: boolean | undefined;
+  /** The leader's store sets this when a latest read arrives (TXN-5). It is never encoded. */
+  origin?: ReadOrigin | undefined;
   /** It is not encoded, so a leader on another node serves an ordinary latest read. */
   readonly nonTransactional?: NonTransactionalRead | undefined;
   /**
@@ -57,8 +59,14 @@ export interface GetRequest extends Routed {
   readonly isVersioned?: boolean | undefined;
 }
 
+/** A transaction of `sender` with an id above `stamp` began after the read was sent. */
+export interface ReadOrigin {
+  readonly sender: { readonly node: NodeId; readonly isExpired: boolean };
+  readonly stamp: Timestamp;
+}
+
 /**
- * Requests one batch of a scan. The fields up to `isConfirmed` have the same meaning in `GetRequest`. If a latest
+ * Requests one batch of a scan. The fields up to `origin` have the same meaning in `GetRequest`. If a latest
  * scan does not fit in one batch, the gateway reports it as incomplete.
  */
 export interface ScanRequest extends Routed {
@@ -73,6 +81,7 @@ export interface ScanRequest extends Routed {
   readonly isEarly?: boolean | undefined;
   readonly voter?: VoterTerm | undefined;
   readonly isConfirmed?: boolean | undefined;
+  origin?: ReadOrigin | undefined;
   /**
    * Allows a forward scan to return packed rows, in which case `limitRows` is ignored.
    */

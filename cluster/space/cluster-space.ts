@@ -40,6 +40,7 @@ const APPLY_MS = 400;
 const CATCH_UP_MS = 1000;
 
 export class ClusterSpace implements SpaceAdmin {
+  readonly dropped: DroppedSpans;
   readonly reclaimer: SpaceReclaimer;
   readonly orphans: OrphanRemover;
   readonly follower: ProtectionFollower;
@@ -52,6 +53,7 @@ export class ClusterSpace implements SpaceAdmin {
     const { store, mvcc, transport } = ports;
     const dropped = new DroppedSpans(store, mvcc);
     this.#ports = ports;
+    this.dropped = dropped;
     this.reclaimer = new SpaceReclaimer({ ...ports, dropped });
     this.orphans = new OrphanRemover(ports);
     this.follower = new ProtectionFollower(ports);

@@ -48,6 +48,11 @@ export class DroppedSpans {
     });
   }
 
+  /** The spans of the last request. */
+  requested(): readonly DroppedSpan[] {
+    return [...this.#spans.values()];
+  }
+
   /** Returns whether this node still stores a span that was dropped after `ts`. */
   hasAnyAfter(ts: Timestamp): boolean {
     return [...this.#spans.values()].some(

@@ -14,14 +14,14 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, pointSpan } from '../../base/span.ts';
 import type { LockQueue } from '../../base/kv/lock-queue.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO, type Timestamp } from '../../base/timestamp.ts';
 import type { Env } from '../../base/env/env.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import type { ClockCeiling } from '../clock/clock-ceiling.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
-import type { RangeRequest } from '../protocol/requests.ts';
+import type { RangeRequest, ReadOrigin } from '../protocol/requests.ts';
 import type { LogPosition, RangeReply } from '../protocol/replies.ts';
 import { RangeState } from '../replica/range-state.ts';
 import type { ReplicaHost } from '../replica/replica.ts';
@@ -383,22 +383,21 @@ export class Store {
     }
     if (group.quiet?.renew !== undefined && wakes) group.wake();
     group.replica.noteRequest(from, request);
-    const guard = group.replica.leaderState?.guard;
-    const readCount = guard?.readCount;
+    if ((request.kind === 'get' || request.kind === 'scan') && request.ts === TS_ZERO)
+      request.origin = this.#originOf(from);
     try {
       const reply = group.replica.handle(request, cancellation);
-      // TXN-5: a latest read that had to wait keeps an unknown sender, which is always safe.
-      if (guard?.readCount !== readCount) guard?.noteSender(this.#senderOf(from));
       return reply instanceof Promise ? reply.catch(unavailableIfDamaged) : reply;
     } catch (error) {
       return unavailableIfDamaged(error);
     }
   }
 
-  #senderOf(node: NodeId): FrameSender | undefined {
+  #originOf(node: NodeId): ReadOrigin | undefined {
     const { self, hlc } = this.#host;
-    if (node !== self) return this.#ports.senderOf(node);
-    return { node, epoch: 0, stamp: hlc.read(), isExpired: false };
+    if (node === self) return { sender: { node, isExpired: false }, stamp: hlc.read() };
+    const sender = this.#ports.senderOf(node);
+    return sender && { sender, stamp: sender.stamp };
   }
 
   /**

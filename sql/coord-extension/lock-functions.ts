@@ -2,7 +2,7 @@
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
-import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { type MaybePromise, thenMaybe } from '../../base/maybe-promise.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
@@ -89,7 +89,9 @@ function* acquire(
   const recheck = (): MaybePromise<RolePrivileges> => run(recheckLock(ctx, site, role, row));
   const locks = ctx.shared.coord.locksOf(block.catalog.database);
   const limit = new WaitLimit(ctx);
-  const beginWait = fn === 'lock' ? () => limit.begin() : undefined;
+  // Once its rights are verified, only a revocation that `recheck` finds ends the wait (ACCESS-1).
+  const beginWait =
+    fn === 'lock' ? () => thenMaybe(ctx.rights.afterGather(), () => limit.begin()) : undefined;
   try {
     const call = { name, lease, value, role, checked: fence, signal: ctx.signal, beginWait };
     const { lockTimeoutMs } = ctx.settings.config;

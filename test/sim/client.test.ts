@@ -8,9 +8,10 @@ const HELD_MS = 500;
 const TRIES_MAX = 200;
 
 it('advances simulated time for a workload that retries without a pause', async () => {
-  const test = await Reshaping.start({ joining: 0 });
+  const test = await Reshaping.start({ joining: 0, settings: { usesLeases: true } });
   const { world, cluster } = test;
-  // With all leaders at the client's node, NOWAIT fails without a network message, so no virtual time would pass.
+  // With leases and all leaders at the client's node, NOWAIT fails without a network message, so no virtual time
+  // would pass.
   for (const range of [SYSTEM, LEFT, RIGHT]) await test.lead(range, 1);
   const holder = await test.connect(1);
   const client = await world.settle(SimClient.connect(world, cluster, 1));

@@ -17,8 +17,15 @@ const READ = 'select n from t where id = 1';
 const TRANSFER = ['begin', UPDATE, 'update t set n = n + 1 where id = 101'];
 
 /** Three nodes. Node 1 leads row 1, and node 2 leads row 101. */
-async function threeNodes(shortcutsOff: readonly Shortcut[] = []): Promise<Reshaping> {
-  const at = await Reshaping.start({ joining: 0, rows: 110, settings: { shortcutsOff } });
+async function threeNodes(
+  shortcutsOff: readonly Shortcut[] = [],
+  usesLeases = false,
+): Promise<Reshaping> {
+  const at = await Reshaping.start({
+    joining: 0,
+    rows: 110,
+    settings: { shortcutsOff, usesLeases },
+  });
   await at.lead(SYSTEM, 1);
   await at.lead(LEFT, 1);
   await at.lead(RIGHT, 2);
@@ -240,7 +247,9 @@ describe('a write after a latest read (TXN-5)', () => {
     ['select n from t where id between 1 and 3', true],
     ['select n from t where id = 2', false],
   ])('gathers if `%s` came during its transaction: %s', async (text, intact) => {
-    const isLater = await bothWays('TXN-5 own gather', threeNodes, async (at, broken) => {
+    // The reply to a confirmation would bring the leader the published timestamp.
+    const withLeases = () => threeNodes([], true);
+    const isLater = await bothWays('TXN-5 own gather', withLeases, async (at, broken) => {
       const [writer, reader] = [await warm(at, 1), await warm(at, 1)];
       await at.setting.all(writer, ['begin', UPDATE]);
       const ts = await publishAside(at);

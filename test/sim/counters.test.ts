@@ -112,6 +112,8 @@ describe('counters', () => {
   it('of a write: one transaction, one entry, one append and sync on each of a majority', async () => {
     const { world, cluster } = await start(1);
     const leader = leaderOf(cluster);
+    // A new node reads the roles.
+    await world.run(100);
     const grown = await growth(cluster, leader, async () => {
       await world.settle(write(begin(cluster, leader), ROW));
     });

@@ -15,7 +15,7 @@ const TICKS = 10;
 async function staleReads(): Promise<number> {
   let count = 0;
   for (let tick = 0; tick < TICKS; tick++) {
-    const setting = await Setting.start(1);
+    const setting = await Setting.start(1, { usesLeases: true });
     const { world, cluster, leader } = setting;
     const connect = (id: number) => world.settle(setting.connect(id));
     const here = await connect(leader);

@@ -140,9 +140,9 @@ it('a plan that calls a function reads the catalog only once', async () => {
   const body = "returns int language sql as 'select $1'";
   await all(client, [`create function f(int) ${body}`, 'select f(1)', 'begin']);
   const fromMs = at.world.nowMs;
-  // The one round trip confirms the function's version.
+  // One round trip confirms the function's version, and one its overloads (SCHEMA-2).
   expect(await all(client, ['select f(2) + 1', 'commit'])).toEqual(['SELECT 1 3', 'COMMIT']);
-  expect(Math.round((at.world.nowMs - fromMs) / (2 * ONE_WAY_MS))).toBe(1);
+  expect(Math.round((at.world.nowMs - fromMs) / (2 * ONE_WAY_MS))).toBe(2);
   await all(await at.connect(1), [
     'create schema u',
     "create function u.f(int) returns int language sql as 'select 7'",

@@ -200,7 +200,7 @@ describe('directory hints', () => {
 
 describe('the quiescent ranges of a large cluster', () => {
   it('keep their leases, and advance their closed timestamps and GC thresholds', async () => {
-    const settings = { gossipNeighbors: 2, historyMs: 0 };
+    const settings = { gossipNeighbors: 2, historyMs: 0, usesLeases: true };
     const at = await SpreadCluster.start({ size: 9, rangesPerNode: 1, settings });
     await at.sql(5, 'UPDATE t SET n = 1 WHERE id = 4');
     const { state, replica } = must(at.replica(5, 4));
@@ -214,7 +214,7 @@ describe('the quiescent ranges of a large cluster', () => {
   });
 
   it('get rarer beats if a node has many followers, unless reads use their leases', async () => {
-    const settings = { gossipNeighbors: 1 };
+    const settings = { gossipNeighbors: 1, usesLeases: true };
     const at = await SpreadCluster.start({ size: 11, rangesPerNode: 5, settings });
     const terms = at.terms();
     const beats = async (work: () => unknown): Promise<number> => {

@@ -2,7 +2,8 @@
  * Tests partition groups: a tenant's transactions stay in one range, the fences of partitions confirm their parents
  * (RANGE-7), and none of this changes a result.
  */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { SchemaInvalidations } from '../../cluster/gateway/schema-invalidations.ts';
 import { must } from '../../base/assert.ts';
 import { GROUP_IDS, tablePrefix } from '../../base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
@@ -69,8 +70,8 @@ it("runs a tenant's statements in the range of its group, and single rows as row
     ...rows(t, id),
     `INSERT INTO orders VALUES (${t}, -${id}, ${id}), (${t}, ${id + 100}, ${id})`,
     `SELECT count(*) FROM customer c JOIN orders o ON (o.t, o.customer) = (c.t, c.id) WHERE c.t = ${t} AND email = 'c${id}'`,
-    `DELETE FROM customer WHERE t = ${t} AND id = ${id}`,
-    `SELECT count(*) FROM orders WHERE t = ${t} AND customer = ${id}`,
+    `DELETE FROM customer WHERE t = ${t} AND id = ${id - 1}`,
+    `SELECT count(*) FROM orders WHERE t = ${t} AND customer = ${id - 1}`,
     'COMMIT',
   ];
   const run = async (texts: readonly string[]): Promise<string[]> => {
@@ -122,6 +123,8 @@ it('RANGE-7: a change of the parent alone reaches a node that has cached plans',
     // The stale node may load the table again while it has not noticed the cut.
     await setting.world.run(3000);
     const before = await setting.all(stale, [insert(1), insert(2)]);
+    // Otherwise the stale node would learn that it has missed an invalidation (SCHEMA-2).
+    vi.spyOn(SchemaInvalidations.prototype, 'broadcast').mockResolvedValueOnce();
     await setting.all(owner, ['ALTER TABLE ONLY customer ALTER n SET DEFAULT 7']);
     return [...before, ...(await setting.all(stale, [insert(3)]))];
   };

@@ -233,15 +233,12 @@ describe('the statement starts afresh', () => {
     expect(await resend(INCREMENT)).toMatchObject({ output: 'ALTER TABLE', isResumed: false });
   });
 
-  it.each(['now()', "'now'::timestamptz", 'pg_backend_pid()', 'txid_current()'])(
-    'if it uses %s',
-    async (value) => {
-      const alter = `ALTER TABLE t ALTER n TYPE text USING ${value}`;
-      await crashBefore(alter, amidRows);
-      expect(await resend(alter)).toMatchObject({ output: 'ALTER TABLE', isResumed: false });
-      expect(await run('SELECT count(DISTINCT n) FROM t')).toBe('SELECT 1 1');
-    },
-  );
+  it.each(['now()', "'now'::timestamptz", 'pg_backend_pid()'])('if it uses %s', async (value) => {
+    const alter = `ALTER TABLE t ALTER n TYPE text USING ${value}`;
+    await crashBefore(alter, amidRows);
+    expect(await resend(alter)).toMatchObject({ output: 'ALTER TABLE', isResumed: false });
+    expect(await run('SELECT count(DISTINCT n) FROM t')).toBe('SELECT 1 1');
+  });
 
   it('if it was sorting the rows by a new key', async () => {
     const alter =

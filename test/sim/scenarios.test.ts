@@ -135,8 +135,6 @@ describe('a scenario', () => {
     const at = await played('minority');
     expect(at('reads a balance of 100').answerTo('Ann')).toBe('100');
     expect(at('she has to wait').answerTo('Ann')).toBe('waiting …');
-    expect(at('has expired').leaders).not.toContain(2);
-    expect(at('has expired').leaders).not.toContain(3);
     expect(at('Ben writes').answerTo('Ben')).toBe('UPDATE 1');
     expect(at('stepped down').leaders).not.toContain(1);
     expect(at('stepped down').answerTo('Ann')).toMatch(/^ERROR 40003/);

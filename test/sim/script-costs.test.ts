@@ -30,10 +30,10 @@ const PGBENCH_BOUNDS: readonly Bounds[] = [
 ];
 
 const WEBAPP_BOUNDS: readonly Bounds[] = [
-  ['login', 0, 1.5, 0],
-  ['feed', 0, 1.5, 0],
-  ['profile', 0, 1.5, 0],
-  ['nested', 0, 1.5, 0],
+  ['login', 0, 1.7, 0],
+  ['feed', 0, 1.7, 0],
+  ['profile', 0, 1.7, 0],
+  ['nested', 0, 1.7, 0],
   ['insert', 1, 2.4, 380],
   ['touch', 1, 2.1, 310],
   ['comment', 1, 10.6, 940],

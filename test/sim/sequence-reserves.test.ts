@@ -73,10 +73,10 @@ describe('the cost of a sequence', () => {
     expect(counted).toEqual({ entries: 100 + 3, requests: 67 });
   });
 
-  it('is no message at the leader, and one request and reply at a follower', async () => {
+  it('is one heartbeat at the leader, and one request and reply at a follower', async () => {
     await busy('near');
     const here = await setting.counted(keeperId, () => take(manager, 'near', 10));
-    expect([here.netMessagesSent, here.raftProposed]).toEqual([0, 0]);
+    expect([here.netMessagesSent, here.raftProposed]).toEqual([10, 0]);
     await next(other, 'near');
     const there = await setting.counted(setting.others[0], () => take(other, 'near'));
     expect([there.netMessagesSent, there.netMessagesReceived]).toEqual([1, 1]);

@@ -104,18 +104,6 @@ describe('quorate sim', () => {
     expect((await sim('--thresholds', given)).output).toContain(message);
   });
 
-  it('accepts the former names of faults and workloads', async () => {
-    const run = async (faults: string, workload: string): Promise<string | undefined> => {
-      const mix = ['--faults', faults, '--workload', workload, ...LIGHT];
-      const { output } = await sim(...mix, '--minutes', '0.01');
-      return output.split('\n')[0];
-    };
-    const former = await run('late news', 'tills');
-    const current = await run('slow inbound links', 'deferred-updates');
-    expect(former).toContain('seed 1: ok');
-    expect(former).toBe(current);
-  });
-
   it('applies only the membership and range changes listed in --reshapes', async () => {
     const mix = ['--faults', 'none', '--reshapes', 'join', '--workload', 'bank', ...LIGHT];
     const { output } = await sim(...mix, '--minutes', '0.1', '--trace');

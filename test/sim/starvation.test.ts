@@ -131,7 +131,7 @@ it.each([
 
 it('NODE-3: counts a stall against the lease of the stalled leader', async () => {
   const readAfterStall = async (): Promise<string | undefined> => {
-    const at = await Setting.start(1);
+    const at = await Setting.start(1, { usesLeases: true });
     const { leader, others } = at;
     const [reader, writer] = [
       await at.world.settle(at.connect(leader)),

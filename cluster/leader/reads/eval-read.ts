@@ -342,7 +342,7 @@ function admitLatest(replica: Replica, leader: LeaderState, read: Read): Blocked
   const writer = writerOf(replica, leader, read, TS_MAX);
   if (writer !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(writer, read);
   if (read.kind === 'scan' || read.nonTransactional === undefined)
-    guard.noteRead(read, replica.host.clock);
+    guard.noteRead(read, replica.host.clock, read.origin);
   return undefined;
 }
 

@@ -14,9 +14,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { lowerBound } from '../../../base/collections/sorted-map.ts';
 import type { AttemptId, TxnId } from '../../../base/ids.ts';
 import { attemptTime, txnNode } from '../../../base/ids.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_MAX } from '../../../base/timestamp.ts';
-import type { FrameSender } from '../../transport/frame-senders.ts';
+import type { ReadOrigin } from '../../protocol/requests.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
@@ -42,9 +40,7 @@ interface UncoveredRead {
   readonly number: number;
   /** The last clock round that began before the read. */
   readonly round: number;
-  sender: FrameSender | undefined;
-  /** A transaction of `sender` with a later id began after the read. */
-  stamp: Timestamp;
+  readonly origin: ReadOrigin | undefined;
 }
 
 /** The most keys and spans in the list of uncovered reads. Beyond that, they count as one read of the whole range. */
@@ -64,7 +60,7 @@ export class LatestReadGuard {
   #uncovered: UncoveredRead[] = [];
   #uncoveredKeys = 0;
 
-  noteRead(read: ReadKeys, clock: GuardClock): void {
+  noteRead(read: ReadKeys, clock: GuardClock, origin?: ReadOrigin): void {
     this.dropCovered(clock);
     this.#uncoveredKeys += sizeOf(read);
     const isFull = this.#uncoveredKeys > UNCOVERED_MAX.value;
@@ -73,17 +69,8 @@ export class LatestReadGuard {
       read: isFull ? EVERYTHING : read,
       number: ++this.readCount,
       round: clock.lastBegun,
-      sender: undefined,
-      stamp: TS_MAX,
+      origin: isFull ? undefined : origin,
     });
-  }
-
-  /** Records the gateway of the read that has just arrived. */
-  noteSender(sender: FrameSender | undefined): void {
-    const last = this.#uncovered.at(-1);
-    if (sender === undefined || last === undefined || last.read === EVERYTHING) return;
-    last.sender = sender;
-    last.stamp = sender.stamp;
   }
 
   /** Drops the reads that a clock round has covered from the list. */
@@ -104,9 +91,9 @@ export class LatestReadGuard {
    */
   areCoveredFor(txnId: TxnId, keys: readonly Key[]): boolean {
     const beganAt = attemptTime(txnId as string as AttemptId);
-    return this.#uncovered.every(({ read, sender, stamp }) => {
-      const isEarlier = stamp < beganAt || isBroken('TXN-5 own gather');
-      if (isEarlier && sender?.isExpired === false && sender.node === txnNode(txnId)) return true;
+    return this.#uncovered.every(({ read, origin }) => {
+      const isOwn = origin?.sender.isExpired === false && origin.sender.node === txnNode(txnId);
+      if (isOwn && (origin.stamp < beganAt || isBroken('TXN-5 own gather'))) return true;
       if ('keys' in read) return read.keys.every((key) => keys[lowerBound(keys, key)] !== key);
       return (keys[lowerBound(keys, read.span.start)] ?? read.span.end) >= read.span.end;
     });

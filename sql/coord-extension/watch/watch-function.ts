@@ -75,10 +75,15 @@ export const WATCH_FUNCTION: CoordFunction = {
   },
 };
 
-type ClockContext = SessionWith<'signal' | 'shared.kv'>;
+type ClockContext = SessionWith<'rights' | 'signal' | 'shared.kv'>;
 
 function* positionOf(ctx: ClockContext, after: bigint | null): Steps<Timestamp> {
-  if (after === null) return yield* currentRevision(ctx);
+  if (after === null) {
+    const now = yield* currentRevision(ctx);
+    // A later check of the rights could run the call again, and that would begin after the changes that woke it.
+    yield* wait(ctx.rights.afterGather());
+    return now;
+  }
   if (after < 0n) throw invalid('argument "after" must not be negative');
   if (after > ctx.shared.kv.now() && after > addMs(yield* currentRevision(ctx), AHEAD_MAX_MS)) {
     throw invalid(

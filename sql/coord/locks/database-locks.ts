@@ -38,8 +38,11 @@ export interface LockCall extends Omit<LockRequest, 'callId'> {
   readonly signal: AbortSignal;
   /** Limits each wait for a table lock. 0 means no limit. */
   readonly lockTimeoutMs: number;
-  /** Called when the wait begins. The returned signal ends the wait. Without this function, the call does not wait. */
-  readonly beginWait?: (() => AbortSignal) | undefined;
+  /**
+   * Called when the wait begins, after the call has taken a snapshot. The returned signal ends the wait. Without this
+   * function, the call does not wait.
+   */
+  readonly beginWait?: (() => MaybePromise<AbortSignal>) | undefined;
   /** Called after each wait. It fails if the caller may no longer take the lock, and else returns its privileges. */
   readonly recheck: () => MaybePromise<LockRequest['role']>;
   /** Makes the call one round of a long poll. Its request stays in the queue, however the call ends. */
@@ -92,7 +95,7 @@ export class DatabaseLocks {
       if (typeof decision.outcome === 'bigint') return decision.outcome;
       if (beginWait === undefined || timeoutMs === 0) return undefined;
       env.counters.coordLockWaits++;
-      let waitSignal = beginWait();
+      let waitSignal = await beginWait();
       if (timeoutMs !== undefined) {
         timer = env.scheduler.after(timeoutMs, () => timedOut.abort());
         waitSignal = AbortSignal.any([waitSignal, timedOut.signal]);

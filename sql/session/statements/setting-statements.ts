@@ -29,7 +29,7 @@ export function joinMessage(ctx: Pick<SessionContext, 'ensureBlock'>, { isAlone 
   if (!isAlone) ctx.ensureBlock();
 }
 
-export function setVariable(
+function setVariable(
   ctx: Pick<SessionContext, 'block' | 'ensureBlock' | 'notice' | 'settings'>,
   statement: SetVariable,
   mode: RunMode,
@@ -45,6 +45,18 @@ export function setVariable(
   }
   changeSetting(ctx, statement.name, valueOf(statement), isLocal);
   return 'SET';
+}
+
+/** Like `setVariable`, but a change of the user first waits for roles that this node knows to be stale (ACCESS-1). */
+export function setWithCurrentRoles(
+  ctx: SessionContext,
+  statement: SetVariable,
+  mode: RunMode,
+): string | Steps<string> {
+  const isOfUser = isUserSetting(statement.name.toLowerCase());
+  const refreshing = isOfUser ? ctx.shared.nodeRoles.refresh(ctx.signal) : undefined;
+  if (refreshing === undefined) return setVariable(ctx, statement, mode);
+  return wait(refreshing.then(() => setVariable(ctx, statement, mode)));
 }
 
 /** Implements SET and `set_config()`. An undefined `value` resets the setting to its default. */

@@ -71,7 +71,7 @@ import { runSchemaChange } from './schema-changes.ts';
 import {
   discard,
   resetVariable,
-  setVariable,
+  setWithCurrentRoles,
   showColumns,
   showVariable,
 } from './setting-statements.ts';
@@ -310,7 +310,7 @@ export const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsBy
   // Settings
   set: define({
     ...SETTING,
-    run: ({ ctx }, statement, _job, mode) => setVariable(ctx, statement, mode),
+    run: ({ ctx }, statement, _job, mode) => setWithCurrentRoles(ctx, statement, mode),
   }),
   reset: define({
     ...SETTING,

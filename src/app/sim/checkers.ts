@@ -13,12 +13,14 @@ import {
   formatKey,
   spanOutside,
   spansOverlap,
+  spanContains,
 } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { isNewer, isSettled } from '../../../cluster/protocol/range-descriptor.ts';
 import { isMerging } from '../../../cluster/replica/merge-marks.ts';
 import { stagedNames } from '../../../cluster/replica/range-state.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
+import type { DroppedSpan } from '../../../base/kv/space-admin.ts';
 import { DamagedEntry } from '../../../storage/engine/engine.ts';
 import { readEntries } from '../../../storage/engine/read-entries.ts';
 import { STAGED_SPAN, stagedFromEngine, stagedToEngine } from '../../../storage/mvcc/mvcc-key.ts';
@@ -232,13 +234,17 @@ export class ReplicaChecker {
 
   /**
    * Checks that replicas with the same applied index have the same readable versions. Other versions are ignored,
-   * because each replica garbage-collects them at its own pace.
+   * because each replica garbage-collects them at its own pace. So are the rows of a span that was dropped below the GC
+   * threshold.
    */
   async compareVersions(world: SimWorld): Promise<void> {
     const found = new Map<string, Seen>();
+    const dropped = this.#cluster
+      .alive()
+      .flatMap(({ node }) => node?.space.dropped.requested() ?? []);
     for (const [machine, group] of [...this.#groups()]) {
       if (machine.isDamaged && !group.hasData) continue;
-      const mine = await steadyHashOf(world, group).catch((error: unknown) => {
+      const mine = await steadyHashOf(world, group, dropped).catch((error: unknown) => {
         // The read hit injected disk corruption that nothing had read before. That takes the node, or this replica, out
         // of service.
         if (machine.isLost || (machine.isDamaged && error instanceof DamagedEntry))
@@ -261,16 +267,25 @@ export class ReplicaChecker {
 }
 
 /** Hashes a replica's versions, and starts over if it applied an entry during the read. */
-async function steadyHashOf(world: SimWorld, group: RaftGroup): Promise<string> {
+async function steadyHashOf(
+  world: SimWorld,
+  group: RaftGroup,
+  dropped: readonly DroppedSpan[],
+): Promise<string> {
   for (;;) {
     const { appliedIndex } = group.state;
-    const hash = await hashOf(world, group);
+    const hash = await hashOf(world, group, dropped);
     if (group.state.appliedIndex === appliedIndex) return hash;
   }
 }
 
 /** Hashes the versions of a replica that are still readable. */
-async function hashOf(world: SimWorld, { state, replica }: RaftGroup): Promise<string> {
+async function hashOf(
+  world: SimWorld,
+  { state, replica }: RaftGroup,
+  dropped: readonly DroppedSpan[],
+): Promise<string> {
+  const removable = dropped.filter(({ ts }) => ts <= state.threshold);
   const stream = replica.host.mvcc.versions(state.descriptor);
   const hash = createHash('sha256');
   const readable = new ReadableVersions(state.threshold);
@@ -280,6 +295,9 @@ async function hashOf(world: SimWorld, { state, replica }: RaftGroup): Promise<s
     for (const version of batch) {
       const { key, ts, attemptId, value } = version;
       if (!readable.takeNext(version)) continue;
+      // A range's start key has its schema fence, which stays.
+      if (key !== state.descriptor.start && removable.some((span) => spanContains(span, key)))
+        continue;
       hash.update(`${key.length}/${key}/${ts}/${attemptId}/${value?.length ?? -1}/`, 'latin1');
       if (value !== undefined) hash.update(value);
     }

@@ -2,6 +2,7 @@
  * A client of a simulated node. It runs SQL through a real session, without a socket. A node that is killed never
  * answers its pending statements, so the client treats a timeout as a lost connection.
  */
+import { processIdOf } from '../pgwire/process-ids.ts';
 import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
@@ -50,7 +51,7 @@ const EXPECTED = ['40001', '40P01', '40003', '55P03', '57P01', '57P03', '58000']
 const AMBIGUOUS = '40003';
 
 /** A node finds its sessions by their process ids, for example to tell them of a change of the roles. */
-const LAST_PROCESS_IDS = new WeakMap<SimProcess, number>();
+const SESSION_COUNTS = new WeakMap<SimProcess, number>();
 
 export class SimClient {
   /** Id of the node that hosts this client's session. */
@@ -82,8 +83,8 @@ export class SimClient {
     if (sessions === undefined || process === undefined) {
       throw new ConnectionLost(`node ${nodeId} is down`);
     }
-    const processId = (LAST_PROCESS_IDS.get(process) ?? 0) + 1;
-    LAST_PROCESS_IDS.set(process, processId);
+    const serial = SESSION_COUNTS.get(process) ?? 0;
+    SESSION_COUNTS.set(process, serial + 1);
     const fatal: { report?: () => void } = {};
     const opening = new Promise<Session>((resolve, reject) => {
       process.run(() => {
@@ -93,7 +94,7 @@ export class SimClient {
             database,
             parameters: new Map(),
             defaults: cluster.sessionDefaults(),
-            processId,
+            processId: processIdOf(nodeId, serial),
             onFatal: () => fatal.report?.(),
           })
           .then(resolve, reject);

@@ -17,12 +17,16 @@ const rounds = (lastBegun: number, lastFinished: number): GuardClock => ({
   lastFinished,
 });
 
+const originIn = (senders: FrameSenders) => ({
+  sender: senders.of(GATEWAY)!,
+  stamp: 100 as Timestamp,
+});
+
 /** The gateway has read `X` at its time 100, while round 7 was in flight. */
 function afterRead(): { guard: LatestReadGuard; senders: FrameSenders } {
   const [guard, senders] = [new LatestReadGuard(), new FrameSenders()];
   senders.note(GATEWAY, 1, 100 as Timestamp);
-  guard.noteRead({ keys: [X] }, rounds(7, 6));
-  guard.noteSender(senders.of(GATEWAY));
+  guard.noteRead({ keys: [X] }, rounds(7, 6), originIn(senders));
   return { guard, senders };
 }
 
@@ -49,10 +53,7 @@ describe('a latest read', () => {
 
   it('counts as a read of every key once too many are uncovered', () => {
     const { guard, senders } = afterRead();
-    for (let i = 0; i < 1000; i++) {
-      guard.noteRead({ keys: [X] }, rounds(7, 6));
-      guard.noteSender(senders.of(GATEWAY));
-    }
+    for (let i = 0; i < 1000; i++) guard.noteRead({ keys: [X] }, rounds(7, 6), originIn(senders));
     expect(guard.areCoveredFor(txn(2, 101), [Y])).toBe(false);
   });
 });
