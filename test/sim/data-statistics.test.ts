@@ -157,7 +157,8 @@ it('frees the counts of dropped tables and databases', async () => {
   ];
   expect(await sizes()).toEqual([4, '2']);
   await query('DROP TABLE dropped', 2);
-  await query('DROP DATABASE other (FORCE)', 2);
+  other.close();
+  await query('DROP DATABASE other', 2);
   sessions
     .autoAnalyze({ isAnalyzing: false, onError: (error) => expect.fail(String(error)) })
     .start();

@@ -267,11 +267,16 @@ export class TxnCursor implements KvCursor {
 
   #take(span: Span, reply: RangeReply, ts: Timestamp): MaybePromise<RowBatch | undefined> {
     this.#txn.check(reply);
+    const checking = this.#txn.options.rights?.afterRead(ts);
+    return checking === undefined
+      ? this.#takeChecked(span, reply, ts)
+      : checking.then(() => this.#takeChecked(span, reply, ts));
+  }
+
+  #takeChecked(span: Span, reply: RangeReply, ts: Timestamp): MaybePromise<RowBatch | undefined> {
     if (reply.kind !== 'rows' && reply.kind !== 'packed') {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
     }
-    const checking = this.#txn.options.rights?.afterRead(ts);
-    if (checking !== undefined) return checking.then(() => this.#take(span, reply, ts));
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     const isLong =
       reply.resume !== undefined && Math.min(this.#batchRows, this.#limit) >= BATCH_ROWS.value;
