@@ -73,6 +73,8 @@ export class SqlRestores implements Workload {
   readonly #coverages: readonly Coverage[];
   readonly #attempts: Attempt[] = [];
   #sourceId = 0;
+  /** Whether another workload reads a slot that a restored table would invalidate. */
+  #hasSlots = false;
 
   constructor(log: CommitLog, coverages: readonly Coverage[]) {
     this.#log = log;
@@ -81,6 +83,8 @@ export class SqlRestores implements Workload {
 
   async setUp(client: SimClient): Promise<void> {
     this.#sourceId = (await idOf(client, TABLE)) ?? 0;
+    const slots = await client.query("SELECT FROM pg_replication_slots WHERE plugin <> 'pgoutput'");
+    this.#hasSlots = slots.length > 0;
   }
 
   async step(client: SimClient, { random, pause }: WorkloadContext): Promise<void> {
@@ -92,7 +96,9 @@ export class SqlRestores implements Workload {
     // SQL can name only whole microseconds.
     const asked = timestampOfMicros(microsOfTimestamp(drawTime(random, this.#log, interval)));
     if (!coverage.covers(asked)) return;
-    const isDatabase = random.next() < 0.2 && !this.#attempts.some((each) => each.isDatabase);
+    const wantsDatabase = random.next() < 0.2 || this.#hasSlots;
+    const isDatabase = wantsDatabase && !this.#attempts.some((each) => each.isDatabase);
+    if (this.#hasSlots && !isDatabase) return;
     const name = `restored_${count}`;
     const earlier = loadedTables(this.#log);
     const attempt: Attempt = { name, isDatabase, ts: asked, earlier, outcome: 'unknown' };
