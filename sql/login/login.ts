@@ -119,6 +119,7 @@ export function applicantOf(
   };
   return {
     roleOid: role?.oid,
+    rolesVersion: roles.version,
     hasPassword: role?.password !== undefined,
     bootstrapSuperuser: () =>
       applicantOf({ env }, roles, must(roleWithOid(roles, BOOTSTRAP)).name, others),

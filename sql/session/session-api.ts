@@ -104,6 +104,11 @@ export interface SessionOptions {
   readonly mustBeRole?: boolean | undefined;
   /** The OID of the role that the client has authenticated as. `user` must still be its name. */
   readonly admittedAs?: number | undefined;
+  /**
+   * The version of the roles that the login has used, if no majority has confirmed it. Until one does, the session can
+   * only show the cluster's state (ACCESS-1).
+   */
+  readonly unconfirmedRoles?: number | undefined;
   readonly database: string;
   /**
    * The canonical name of the database that the login rules were matched against. `database` must still resolve to it.
@@ -350,6 +355,8 @@ export interface Applicant {
    * `pg_monitor`.
    */
   readonly mayMonitor: boolean;
+  /** The version of the roles that these facts come from. */
+  readonly rolesVersion: number;
 }
 
 /**

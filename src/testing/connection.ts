@@ -77,11 +77,8 @@ export class Connection implements Link {
     const { error } = await room.timeline.waitFor(
       connection.#connection.logIn({ user: USER, password: undefined }, { database: USER }),
     );
-    if (error === undefined) return connection;
-    // A statement opens its connection when it needs one, and must fail alike whether it had one or not.
-    throw room.canServe(node) || (error as DatabaseError).code !== '57P03'
-      ? error
-      : new DatabaseError('58000', `node ${node} cannot reach a majority`, { severity: 'FATAL' });
+    if (error !== undefined) throw error;
+    return connection;
   }
 
   private constructor(room: ClusterRuntime, node: number) {

@@ -19,8 +19,19 @@ import {
 import { ROOT } from '../support/project-root.ts';
 import { commitOfRelease } from '../support/released-program.ts';
 
+const SAFE_DEFAULTS =
+  'a majority confirms each read (READ-1), and each statement checks its rights (ACCESS-1)';
 /** The accepted rises over the last release, such as `'order calls': { percent: 5, reason: '…' }`. */
-const ALLOWANCES: Readonly<Record<string, Allowance>> = {};
+const ALLOWANCES: Readonly<Record<string, Allowance>> = {
+  'pgbench-N calls': { percent: 5.5, reason: SAFE_DEFAULTS },
+  'pgbench-N functions': { percent: 5, reason: SAFE_DEFAULTS },
+  'pgbench-N bytes': { percent: 7.5, reason: SAFE_DEFAULTS },
+  'tpcb-split functions': { percent: 15, reason: SAFE_DEFAULTS },
+  'comment calls': { percent: 5.5, reason: SAFE_DEFAULTS },
+  'comment functions': { percent: 4.5, reason: SAFE_DEFAULTS },
+  'comment bytes': { percent: 8.5, reason: SAFE_DEFAULTS },
+  'order bytes': { percent: 5, reason: SAFE_DEFAULTS },
+};
 
 const RECORD = path.join(ROOT, 'test/e2e/cost.json');
 /** A gain that is not recorded could be lost again without notice. */

@@ -18,6 +18,7 @@ import { LEFT } from './reshaping.ts';
 import { nodeId } from '../../base/ids.ts';
 import type { EtcdCall } from '../../src/app/etcd/etcd-api.ts';
 import { put, range, remove, watching } from '../support/etcd-requests.ts';
+import { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { EtcdSetting, callBy } from './etcd-setting.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
@@ -270,6 +271,26 @@ describe('a node that has missed a revocation', () => {
     await stage.sql(1, 'ALTER ROLE bob LOGIN');
     stage.at.cutOff([3]);
     await expect(stage.world.settle(logIn())).rejects.toMatchObject({ sqlState: '57P03' });
+  });
+
+  it.each([
+    ['SELECT', 'SELECT 1'],
+    ['ALTER ROLE watcher NOLOGIN', '57P01'],
+  ])('shows a monitor only the status without a majority, across %s', async (meanwhile, answer) => {
+    const roles = 'CREATE ROLE watcher LOGIN IN ROLE pg_monitor; CREATE ROLE ann LOGIN';
+    const stage = await start(3, roles);
+    const connect = () => new ReplicationConsumer(stage.world, must(stage.cluster.at(3).node));
+    stage.at.cutOff([3]);
+    await stage.sql(1, meanwhile);
+    expect(await connect().login({ user: 'ann', replication: 'false' })).toEqual(['57P03']);
+    expect(await connect().login()).toEqual(['57P03']);
+    const watcher = connect();
+    expect(await watcher.login({ user: 'watcher', replication: 'false' })).toEqual([]);
+    expect((await watcher.query('SHOW NODES')).at(-1)).toMatch(/^SHOW/);
+    expect(await watcher.query('SELECT')).toEqual(['58000']);
+    stage.cluster.net.heal();
+    await stage.world.run(3000);
+    expect((await watcher.query('SELECT')).at(-1)).toBe(answer);
   });
 });
 

@@ -30,6 +30,7 @@
  *
  * The functions are generators (base/steps.ts), so a statement that never has to wait creates no promise.
  */
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { LookAhead } from './look-ahead.ts';
 import { upcomingExecutions, upcomingInMessage } from './upcoming-statements.ts';
 import { must } from '../../../base/assert.ts';
@@ -457,14 +458,31 @@ export class StatementLifecycle {
 }
 
 /** ACCESS-1: brings the node's roles up to date, as far as the statement needs that. */
-function updateRoles(
-  { shared, signal }: SessionState,
-  { roles }: StatementTraits,
-): MaybePromise<void> {
+function updateRoles(ctx: SessionState, { roles }: StatementTraits): MaybePromise<void> {
   if (roles === 'cached') return undefined;
+  if (ctx.unconfirmedRoles !== undefined) return confirmLogin(ctx);
+  const { shared, signal } = ctx;
   return roles === 'confirmed'
     ? shared.nodeRoles.confirm(signal)
     : shared.nodeRoles.refresh(signal);
+}
+
+/** Ends a session whose login has relied on outdated roles. */
+async function confirmLogin(ctx: SessionState): Promise<void> {
+  const { nodeRoles } = ctx.shared;
+  await nodeRoles.confirm(ctx.signal);
+  if (nodeRoles.newest.version === ctx.unconfirmedRoles) {
+    ctx.unconfirmedRoles = undefined;
+    return;
+  }
+  const message = 'terminating connection because the roles have changed since its login';
+  const error = new SqlError(SQLSTATE.ADMIN_SHUTDOWN, message, {
+    severity: 'FATAL',
+    detail: 'The node had no majority at the login.',
+    hint: 'Connect again.',
+  });
+  ctx.options.onFatal(error);
+  throw error;
 }
 
 /** The errors of data, constraints, names and routines. */

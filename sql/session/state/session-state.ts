@@ -99,6 +99,8 @@ const BULK_YIELDS = threshold('session-state.BULK_YIELDS', 100, 1);
 export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
   readonly options: SessionOptions;
+  /** As in `options`, until a majority has confirmed that version. */
+  unconfirmedRoles: number | undefined;
   readonly settings: Settings;
   readonly time: MessageTime;
   readonly keptMemory: SessionMemory;
@@ -200,6 +202,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.effects = effects ?? new Effects(this.recorder);
     this.shared = shared;
     this.options = options;
+    this.unconfirmedRoles = options.unconfirmedRoles;
     this.rights = new StatementRights(this);
     this.databaseCounts = shared.usage.ofDatabase(shared.catalogCache.database);
     this.waited = { clock: shared.env.clock, ms: 0 };

@@ -5,6 +5,7 @@
  * A rejected client gets PostgreSQL's error, which does not reveal whether the role is missing, has no password, or has
  * a different one. Only the server log distinguishes these cases.
  */
+import { confirmUnlessMonitor } from './confirm-roles.ts';
 import { must } from '../../../../base/assert.ts';
 import { QuorateError } from '../../../../base/errors.ts';
 import type { IpAddress, IpRange } from '../../../../base/ip-address.ts';
@@ -88,6 +89,7 @@ export interface Admitted {
   /** See `SessionOptions.mustBeRole`. */
   readonly mustBeRole: boolean | undefined;
   readonly admittedAs: number | undefined;
+  readonly unconfirmedRoles: number | undefined;
   readonly isSuperuser: boolean;
   readonly isReplication: boolean;
   readonly encryption: SessionEncryption | undefined;
@@ -234,7 +236,8 @@ export class ClientLogin {
     const isReplication = asksForReplication(parameters.get('replication'));
     const database = parameters.get('database') || user;
     this.#database = database;
-    await host.sessions.confirmRoles();
+    if (isReplication) await host.sessions.confirmRoles();
+    const isConfirmed = isReplication || (await confirmUnlessMonitor(host.sessions, user));
     const applicant = await host.sessions.applicant(user);
     const rules = host.rules();
     const caller: Caller = {
@@ -266,6 +269,7 @@ export class ClientLogin {
       admittedTo,
       mustBeRole: isRecovery ? undefined : !isAlias,
       admittedAs: applicant.roleOid,
+      unconfirmedRoles: isConfirmed ? undefined : applicant.rolesVersion,
       isSuperuser,
       isReplication,
       encryption: shown,

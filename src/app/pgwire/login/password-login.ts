@@ -3,6 +3,7 @@
  * node. The HBA rules apply as for a SQL connection to the database `postgres`. However, a password is always required,
  * and rules that need a client certificate reject the login.
  */
+import { confirmUnlessMonitor } from './confirm-roles.ts';
 import { must } from '../../../../base/assert.ts';
 import { parseIp } from '../../../../base/ip-address.ts';
 import type { StretchPassword } from '../../../../sql/session/session-api.ts';
@@ -40,7 +41,7 @@ export async function logInToMonitor(
 ): Promise<PasswordVerdict> {
   const { user, address: from, isEncrypted } = client;
   const address = must(parseIp(from), `invalid IP address: ${from}`);
-  await host.sessions.confirmRoles();
+  await confirmUnlessMonitor(host.sessions, user);
   const applicant = await host.sessions.applicant(user);
   const rule = ruleFor(host.rules(), {
     user,
@@ -58,7 +59,7 @@ export async function logInToMonitor(
     noteRefusal(host, { address: from, user, reason, by: 'http' });
     return 'no rule';
   }
-  if (!(await verifyPassword(host, client, stretch))) return 'wrong';
+  if (!(await isPasswordRight(host, client, stretch, 'http'))) return 'wrong';
   return (await host.sessions.applicant(user)).mayMonitor ? 'admitted' : 'no right';
 }
 
@@ -68,11 +69,20 @@ export async function logInToMonitor(
  */
 export async function verifyPassword(
   host: LoginHost,
-  { user, password, address }: Omit<PasswordClient, 'isEncrypted'>,
+  client: Omit<PasswordClient, 'isEncrypted'>,
   stretch: StretchPassword,
   by: Refusal['by'] = 'http',
 ): Promise<boolean> {
   await host.sessions.confirmRoles();
+  return isPasswordRight(host, client, stretch, by);
+}
+
+async function isPasswordRight(
+  host: LoginHost,
+  { user, password, address }: Omit<PasswordClient, 'isEncrypted'>,
+  stretch: StretchPassword,
+  by: Refusal['by'],
+): Promise<boolean> {
   const applicant = await host.sessions.applicant(user);
   const isRight = await applicant.isPassword(password, stretch);
   const reason = applicant.noPassword ?? 'the password is wrong';
