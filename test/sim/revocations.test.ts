@@ -5,6 +5,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { AccessExecutor } from '../../cluster/gateway/access/access-executor.ts';
+import { NodeRoles } from '../../sql/catalog/store/node-roles.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import {
   AS_BOB,
@@ -256,6 +257,25 @@ describe('a node that has missed a revocation', () => {
     await runUnnoticed(stage, REVOKE, SECRET);
     expect(await stage.finish(ann.send(`${increment(1)} RETURNING n`))).toBe('UPDATE 1 8');
     expect(await ann.run('COMMIT')).toBe('COMMIT');
+  });
+
+  it('withholds a row from between a REVOKE and a new GRANT', async () => {
+    const stage = await start(3, MEMBERSHIP);
+    const bob = await stage.connect(3, AS_BOB, read(1), read(1));
+    await runUnnoticed(stage, REVOKE, SECRET);
+    // The node reads the roles only after the secret is gone, and bob is a member again.
+    const granted = Promise.withResolvers<void>();
+    const readRoles = NodeRoles.prototype.read;
+    const delayed = vi.spyOn(NodeRoles.prototype, 'read');
+    delayed.mockImplementationOnce(function (this: NodeRoles) {
+      return granted.promise.then(() => readRoles.call(this));
+    });
+    const reading = bob.send(read(1));
+    stage.heal();
+    await stage.world.run(2000, () => delayed.mock.calls.length > 0);
+    await withoutInvalidations(() => stage.sql(1, 'UPDATE t SET n = 3', 'GRANT hr TO bob'));
+    granted.resolve();
+    expect(await stage.finish(reading)).toBe('3');
   });
 
   it('refuses a login, also while it has no majority', async () => {

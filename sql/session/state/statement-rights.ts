@@ -17,7 +17,11 @@ import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import { rolesIn } from '../../catalog/roles/databases.ts';
 import { hasLostRights } from '../../catalog/roles/lost-rights.ts';
 import { ownerOf, roleWithOid } from '../../catalog/roles/role-privileges.ts';
-import { INITIAL_ROLES, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import {
+  BOOTSTRAP,
+  INITIAL_ROLES,
+  type RolesDescriptor,
+} from '../../catalog/roles/roles-descriptor.ts';
 import type { NodeRoles } from '../../catalog/store/node-roles.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -142,7 +146,7 @@ export class StatementRights implements RightsCheck {
     await shared.nodeRoles.refresh(signal);
     if (shared.nodeRoles.missedTs > this.#firstTs) throw new MissedSchemaChange();
     const current = await shared.nodeRoles.at(ts, signal);
-    if (current.version > this.#first.version && this.#hasLostRights(current)) {
+    if (current.version > this.#first.version && this.#hasLostRights(current, ts)) {
       reached('rights: a statement was planned with revoked rights');
       throw new ChangedRights();
     }
@@ -150,7 +154,7 @@ export class StatementRights implements RightsCheck {
     this.#checkedTs = ts;
   }
 
-  #hasLostRights(current: RolesDescriptor): boolean {
+  #hasLostRights(current: RolesDescriptor, ts: Timestamp): boolean {
     const { shared, settings } = this.#ctx;
     const { user, clientUser, sessionUser } = settings.config;
     const others = this.#others === 'any' ? current.roles.map(({ oid }) => oid) : this.#others;
@@ -163,13 +167,20 @@ export class StatementRights implements RightsCheck {
     ]);
     // The statement may have used any version that the node has cached since it began.
     const used = shared.nodeRoles.versionsSince(this.#first);
-    if (used === undefined) return [...oids].some((oid) => !roleWithOid(current, oid)?.isSuperuser);
+    // Data without a timestamp may be from the time of any version, also between a REVOKE and a new GRANT.
+    const hasGap = ts === TS_MAX && current.version - this.#first.version >= (used?.length ?? 0);
+    if (used === undefined || hasGap) {
+      const isExempt = (oid: number): boolean =>
+        (ts !== TS_MAX || oid === BOOTSTRAP) && roleWithOid(current, oid)?.isSuperuser === true;
+      return !oids.values().every(isExempt);
+    }
     const { database } = shared.catalogCache;
-    const after = rolesIn(current, database);
-    return used.some((roles) => {
-      if (roles.version >= current.version) return false;
-      const before = rolesIn(roles, database);
-      return [...oids].some((oid) => hasLostRights(before, after, oid));
-    });
+    return (ts === TS_MAX ? used : [current]).some((later) =>
+      used.some((roles) => {
+        if (roles.version >= later.version) return false;
+        const [before, after] = [rolesIn(roles, database), rolesIn(later, database)];
+        return oids.values().some((oid) => hasLostRights(before, after, oid));
+      }),
+    );
   }
 }

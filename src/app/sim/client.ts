@@ -51,7 +51,9 @@ const EXPECTED = ['40001', '40P01', '40003', '55P03', '57P01', '57P03', '58000']
 const AMBIGUOUS = '40003';
 
 /** A node finds its sessions by their process ids, for example to tell them of a change of the roles. */
-const SESSION_COUNTS = new WeakMap<SimProcess, number>();
+const NEXT_SERIALS = new WeakMap<SimProcess, number>();
+/** The node's server numbers its own connections from 0. */
+const FIRST_SERIAL = 100_000;
 
 export class SimClient {
   /** Id of the node that hosts this client's session. */
@@ -83,8 +85,8 @@ export class SimClient {
     if (sessions === undefined || process === undefined) {
       throw new ConnectionLost(`node ${nodeId} is down`);
     }
-    const serial = SESSION_COUNTS.get(process) ?? 0;
-    SESSION_COUNTS.set(process, serial + 1);
+    const serial = NEXT_SERIALS.get(process) ?? FIRST_SERIAL;
+    NEXT_SERIALS.set(process, serial + 1);
     const fatal: { report?: () => void } = {};
     const opening = new Promise<Session>((resolve, reject) => {
       process.run(() => {
