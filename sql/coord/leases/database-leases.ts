@@ -26,7 +26,7 @@ import { threshold } from '../../../base/thresholds.ts';
 const LEASES_MAX = 250_000;
 const RESTART_MS = 250;
 /** Fewer than a session's automatic retries, so that a revocation in autocommit mode succeeds in the end. */
-const REVOCATION_TRIES_MAX = threshold('database-leases.REVOCATION_TRIES_MAX', 8, 1);
+const REVOCATION_TRIES_MAX = 8;
 /** A slow attempt counts once for each such period, because automatic retries also have a time limit. */
 const TRY_MS = 125;
 const COUNTED_REVOCATIONS_MAX = threshold('database-leases.COUNTED_REVOCATIONS_MAX', 1024, 1);
@@ -148,7 +148,7 @@ export class DatabaseLeases implements Leases {
 
   /** Returns false after too many attempts, because another role's trigger or writes can make every one abort. */
   mayCascadeAgain(id: bigint): boolean {
-    return (this.#revocationTries.get(id) ?? 0) < REVOCATION_TRIES_MAX.value;
+    return (this.#revocationTries.get(id) ?? 0) < REVOCATION_TRIES_MAX;
   }
 
   /** Counts a session's attempt to delete a lease with its ephemeral rows. */
