@@ -115,6 +115,11 @@ export class ClusterRuntime {
     return this.#runs.has(node);
   }
 
+  /** Counts the log entries that the running nodes have proposed. */
+  proposedEntries(): number {
+    return this.#runs.values().reduce((sum, { counters }) => sum + counters.raftProposed, 0);
+  }
+
   /** Returns true if the node is running and connected to a majority. */
   canServe(node: number): boolean {
     return this.network.reachOf(node) * 2 > this.nodes.length;

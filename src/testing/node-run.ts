@@ -82,6 +82,7 @@ export class NodeRun {
   #membership: MembershipRecord | undefined;
   readonly #sockets = new Set<MemorySocket>();
   #accept: ((socket: StreamSocket) => void) | undefined;
+  readonly counters = new Counters();
   #node: QuorateNode | undefined;
   #sessions: SqlSessionFactory | undefined;
   #isAlive = true;
@@ -158,7 +159,7 @@ export class NodeRun {
       random,
       scheduler,
       log: silentLogger,
-      counters: new Counters(),
+      counters: this.counters,
     };
     const sqlEnv: SessionEnv = {
       ...env,

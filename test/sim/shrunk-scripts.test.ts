@@ -23,7 +23,7 @@ const VISIBLE: readonly (readonly [script: RegExp, thresholds: RegExp])[] = [
   [/pg_stats|reltuples/, /^(table-sample|sample-\w+)\./],
   [/_size\(|relpages/, /^live-size\./],
   // These calls commit at once, and so conflict with the coarsened reads of their own statement.
-  [/coord\.(try_lock|lock|revoke_lease)/, /^read-set\.|^database-leases\.REVOCATION_TRIES_MAX$/],
+  [/coord\.(try_lock|lock|revoke_lease)/, /^read-set\./],
   // A call returns only a part of a backlog, or nothing while it waits for a feed.
   [/coord\.watch/, /^watch-cursor\.CALL_BYTES$|^shared-feed\.PRIVATE_FEEDS_MAX$/],
   // `last_value` is the end of the node's stock.

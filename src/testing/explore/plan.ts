@@ -11,8 +11,15 @@ export type Fault =
   | { readonly kind: 'partition'; readonly apart: readonly number[] }
   | { readonly kind: 'heal' };
 
+interface Send {
+  readonly kind: 'send';
+  readonly client: string;
+  /** The step's delay then begins when this many log entries have been proposed, so that a fault can hit a commit. */
+  readonly entries?: number;
+}
+
 /** `waitMs` is the delay before the next step. A `send` step ends earlier if its statement is answered. */
-export type Step = (Fault | { readonly kind: 'send'; readonly client: string }) & {
+export type Step = (Fault | Send) & {
   readonly waitMs: number;
 };
 
@@ -30,6 +37,8 @@ export const ANSWER_WAIT_MS = 50;
  * Maximum delay after a statement that is meant to overlap the next step. It is about the duration of one statement.
  */
 const OVERLAP_WAIT_MAX_MS = 1.5;
+/** A statement's commit can follow an entry of its own, such as a sequence's reserve. */
+const AWAITED_ENTRIES_MAX = 2;
 /** Wait after a fault that is long enough for an election. */
 const AFTERMATH_MS = 2500;
 const STEPS_MAX = 300;
@@ -89,7 +98,12 @@ export class PlanGenerator implements Plan {
       random.next() < this.#overlapRate ? random.next() * OVERLAP_WAIT_MAX_MS : ANSWER_WAIT_MS;
     const step: Step = isFault
       ? { ...this.#fault(waitingClient), waitMs: this.#oneOf([0, AFTERMATH_MS]) }
-      : { kind: 'send', client: this.#oneOf(names), waitMs };
+      : {
+          kind: 'send',
+          client: this.#oneOf(names),
+          waitMs,
+          entries: this.#faultRate > 0 ? random.int(0, AWAITED_ENTRIES_MAX) : 0,
+        };
     this.steps.push(step);
     return step;
   }

@@ -105,11 +105,19 @@ export class Run {
       const isAlone = !this.actors.some(({ isReady }) => isReady);
       await this.#pass(isAlone ? STEP_MAX_MS : ANSWER_WAIT_MS, () => !actor.isBusy);
     }
-    if (actor?.isReady === true) await this.#send(actor, step.waitMs);
+    if (actor?.isReady === true) await this.#send(actor, step.waitMs, step.entries);
   }
 
-  #send(actor: Actor, waitMs: number): Promise<void> {
-    return this.#pass(waitMs, actor.send());
+  async #send(actor: Actor, waitMs: number, entries = 0): Promise<void> {
+    const { room } = this;
+    const awaited = room.proposedEntries() + entries;
+    const isAnswered = actor.send();
+    if (entries > 0)
+      await room.timeline.advance(
+        ANSWER_WAIT_MS,
+        () => isAnswered() || room.proposedEntries() >= awaited,
+      );
+    await this.#pass(waitMs, isAnswered);
   }
 
   /** Applies a fault and records it. Faults that would change nothing, which occur in shrunk plans, are skipped. */
