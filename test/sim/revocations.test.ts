@@ -5,6 +5,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { AccessExecutor } from '../../cluster/gateway/access/access-executor.ts';
+import { CatalogCache } from '../../sql/catalog/store/catalog-cache.ts';
 import { NodeRoles } from '../../sql/catalog/store/node-roles.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import {
@@ -276,6 +277,21 @@ describe('a node that has missed a revocation', () => {
     await withoutInvalidations(() => stage.sql(1, 'UPDATE t SET n = 3', 'GRANT hr TO bob'));
     granted.resolve();
     expect(await stage.finish(reading)).toBe('3');
+  });
+
+  it('lets a session switch to a role that it has not heard of', async () => {
+    const stage = await start(3, MEMBERSHIP);
+    const client = await stage.connect(3);
+    await runUnnoticed(stage, 'CREATE ROLE ann');
+    expect(await stage.finish(client.send('SET ROLE ann'))).toBe('SET');
+  });
+
+  it('knows the roles while its cache is cleared', async () => {
+    const stage = await start(3, MEMBERSHIP);
+    const puts = vi.spyOn(CatalogCache.prototype, 'put');
+    const client = await stage.connect(3);
+    for (const cache of new Set(puts.mock.contexts as CatalogCache[])) cache.clear();
+    expect(await client.run(AS_BOB)).toBe('SET');
   });
 
   it('refuses a login, also while it has no majority', async () => {

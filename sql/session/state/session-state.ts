@@ -307,8 +307,12 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   get roles(): RolesDescriptor {
-    const known = this.shared.catalogCache.byId(ROLES_ID);
+    const { catalogCache, nodeRoles } = this.shared;
+    const known = catalogCache.byId(ROLES_ID);
     if (known?.kind === 'roles') this.#roles = known;
+    // The cache has been cleared, possibly before this session saw its last version.
+    else if (nodeRoles.newest.version > this.#roles.version)
+      this.#roles = rolesIn(nodeRoles.newest, catalogCache.database);
     return this.block?.catalog.uncommittedRoles ?? this.#roles;
   }
 

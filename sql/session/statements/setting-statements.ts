@@ -1,4 +1,5 @@
 /** SET, RESET, SHOW and DISCARD. */
+import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -47,16 +48,27 @@ function setVariable(
   return 'SET';
 }
 
-/** Like `setVariable`, but a change of the user first waits for roles that this node knows to be stale (ACCESS-1). */
 export function setWithCurrentRoles(
   ctx: SessionContext,
   statement: SetVariable,
   mode: RunMode,
 ): string | Steps<string> {
-  const isOfUser = isUserSetting(statement.name.toLowerCase());
-  const refreshing = isOfUser ? ctx.shared.nodeRoles.refresh(ctx.signal) : undefined;
-  if (refreshing === undefined) return setVariable(ctx, statement, mode);
-  return wait(refreshing.then(() => setVariable(ctx, statement, mode)));
+  const set = (): string => setVariable(ctx, statement, mode);
+  return isUserSetting(statement.name.toLowerCase()) ? switchUser(ctx, set) : set();
+}
+
+/** ACCESS-1: a switch uses no roles that are known to be stale, and only confirmed ones refuse it. */
+function* switchUser({ shared, signal }: SessionContext, set: () => string): Steps<string> {
+  yield* wait(shared.nodeRoles.refresh(signal));
+  const { newest } = shared.nodeRoles;
+  try {
+    return set();
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    yield* wait(shared.nodeRoles.confirm(signal));
+    if (shared.nodeRoles.newest === newest) throw error;
+    return set();
+  }
 }
 
 /** Implements SET and `set_config()`. An undefined `value` resets the setting to its default. */
