@@ -31,13 +31,29 @@ export interface Requirements {
   readonly npmFlags?: readonly string[];
 }
 
-/** Installs the npm dependencies of a folder in `test/clients` if they are missing or the lock file has changed. */
+/**
+ * Installs the npm dependencies of a folder in `test/clients` if they are missing or the lock file has changed. Several
+ * test files can do so at once, so each installs elsewhere, and the first to finish moves its result into place.
+ */
 export async function installNodePackages(folder = ''): Promise<void> {
+  const target = path.join(FOLDER, folder);
+  if (isInstalled(target)) return;
+  const caches = path.join(ROOT, 'node_modules/.cache');
+  fs.mkdirSync(caches, { recursive: true });
+  using staging = fs.mkdtempDisposableSync(path.join(caches, 'install-'));
+  for (const file of fs.globSync(['package.json', 'package-lock.json', '.npmrc'], { cwd: target }))
+    fs.copyFileSync(path.join(target, file), path.join(staging.path, file));
+  await installLockedPackages(staging.path);
+  if (isInstalled(target)) return;
+  fs.rmSync(path.join(target, 'node_modules'), { recursive: true, force: true });
+  fs.renameSync(path.join(staging.path, 'node_modules'), path.join(target, 'node_modules'));
+}
+
+function isInstalled(folder: string): boolean {
   const [wanted, installed] = ['package-lock.json', 'node_modules/.package-lock.json'].map(
-    (file) => fs.statSync(path.join(FOLDER, folder, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
+    (file) => fs.statSync(path.join(folder, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
   );
-  if (must(wanted) <= must(installed)) return;
-  await installLockedPackages(path.join(FOLDER, folder));
+  return must(wanted) <= must(installed);
 }
 
 /** The directory of `npm-prefix` and conda-forge packages. */
