@@ -131,9 +131,10 @@ describe('in a demo cluster', () => {
       { range: 2, locks: 1 },
     ]);
     const waiter = await until('the queue', async () => {
-      const { results } = await watcher.query(
+      const { results, error } = await watcher.query(
         'SELECT pid FROM pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) = 1',
       );
+      expect(error).toBeUndefined();
       return results[0]?.rows[0]?.[0] ?? false;
     });
     await watcher.ask('cancel-other', { pid: Number(waiter) });
