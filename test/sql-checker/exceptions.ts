@@ -12,7 +12,7 @@ export const EXCEPTION = {
   catalogQueries: 'Queries of system catalogs at `READ COMMITTED`',
   missingNames: 'Names that are not found',
   statistics: 'Statistics counters',
-  definitions: 'Definitions of functions and roles',
+  definitions: 'Definitions of functions, types and roles',
   pastReads: 'Reads of the past',
   concurrentRefresh: 'Sources of a concurrent refresh',
   rowCounts: 'Row counts of deferred updates',
