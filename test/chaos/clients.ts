@@ -154,6 +154,18 @@ export class ChaosClients {
     this.#runs.push(Promise.all(answers).then(() => undefined, ignore));
   }
 
+  /** Appends to one list in each range through the node `other`, and then asks a paused node for that list. */
+  async probeAfterWrites(node: number, other: number): Promise<void> {
+    const writer = await connect(this.#cluster, other);
+    for (const [i, reader] of (this.#probes.get(node) ?? []).entries()) {
+      const key = this.#keyOf((i % TABLE_RANGES) * (BUCKETS / TABLE_RANGES));
+      await this.#record([['append', key, ++this.#lastValue]], (op) => execute(writer, op));
+      const reading = this.#record([['r', key, null]], (op) => execute(reader, op));
+      this.#runs.push(reading.then(() => reader.end(), ignore));
+    }
+    await writer.end();
+  }
+
   async #work(node: ClusterNode): Promise<void> {
     let client: pg.Client | undefined;
     while (!this.#isOver && this.#cluster.nodes.includes(node)) {

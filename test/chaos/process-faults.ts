@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { must } from '../../base/assert.ts';
 import type { ClusterNode, ProcessCluster } from '../support/process-cluster.ts';
 import { HOLD_MS } from './network-faults.ts';
 import type { UnnamedInjection } from './rounds.ts';
@@ -63,6 +64,7 @@ export async function freezingWithReads(
   id: number,
 ): Promise<UnnamedInjection> {
   const { FREEZE_FILE: file = '' } = freezingEnvironment(cluster.node(id));
+  const peers = cluster.nodes.filter((node) => node.id !== id);
   await clients.openProbes(id);
   return {
     words: `node ${id} frozen`,
@@ -72,13 +74,13 @@ export async function freezingWithReads(
     begin() {
       fs.writeFileSync(file, '');
       cluster.signal(id, 'SIGUSR2');
-      for (const peer of cluster.nodes.filter((node) => node.id !== id)) {
+      for (const peer of peers) {
         cluster.relays.cut(id, peer.id);
         cluster.relays.cut(peer.id, id);
       }
-      void clients.probe(id);
     },
     async end() {
+      await clients.probeAfterWrites(id, must(peers[0]).id);
       fs.rmSync(file);
       await pause(DEAF_MS);
       cluster.relays.heal();
