@@ -8,7 +8,7 @@ import { serialize } from 'pg-protocol';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { ConnectOptions } from '../../src/app/client/login.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
-import { nodeOfProcess } from '../../src/app/pgwire/process-ids.ts';
+import { nodeOfProcess } from '../../base/process-ids.ts';
 import { Command } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { ProcessCluster, until } from '../support/process-cluster.ts';

@@ -9,7 +9,7 @@ import pg from 'pg';
 import { serialize } from 'pg-protocol';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { WireClient } from '../../src/app/client/wire-client.ts';
-import { nodeOfProcess } from '../../src/app/pgwire/process-ids.ts';
+import { nodeOfProcess } from '../../base/process-ids.ts';
 import type { ListedNode } from '../support/command.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';

@@ -265,17 +265,16 @@ describe('a node that has missed a revocation', () => {
     const bob = await stage.connect(3, AS_BOB, read(1), read(1));
     await runUnnoticed(stage, REVOKE, SECRET);
     // The node reads the roles only after the secret is gone, and bob is a member again.
-    const granted = Promise.withResolvers<void>();
-    const readRoles = NodeRoles.prototype.read;
+    const granted = Promise.withResolvers<undefined>();
     const delayed = vi.spyOn(NodeRoles.prototype, 'read');
     delayed.mockImplementationOnce(function (this: NodeRoles) {
-      return granted.promise.then(() => readRoles.call(this));
+      return granted.promise.then(() => this.read());
     });
     const reading = bob.send(read(1));
     stage.heal();
     await stage.world.run(2000, () => delayed.mock.calls.length > 0);
     await withoutInvalidations(() => stage.sql(1, 'UPDATE t SET n = 3', 'GRANT hr TO bob'));
-    granted.resolve();
+    granted.resolve(undefined);
     expect(await stage.finish(reading)).toBe('3');
   });
 

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../../base/ids.ts';
 import type { KvPeers, PeerQuestion } from '../../../base/kv/peer-question.ts';
-import { nodeOfProcess } from './process-ids.ts';
+import { nodeOfProcess } from '../../../base/process-ids.ts';
 
 /** A cancel request needs no login, so a flood of them must not crowd out the node's other calls. */
 const FORWARDS_MAX = 1024;

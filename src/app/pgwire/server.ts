@@ -20,7 +20,7 @@ import type { AccessRules } from './login/access-rules.ts';
 import type { LoginHost } from './login/client-login.ts';
 import { BUILT_IN_RULES } from './login/built-in-rules.ts';
 import { LoginThrottle } from './login/login-throttle.ts';
-import { nodeOfProcess, processIdOf } from './process-ids.ts';
+import { nodeOfProcess, processIdOf } from '../../../base/process-ids.ts';
 import { RequestQueue } from './request-queue.ts';
 
 export interface SqlServerOptions {

@@ -2,7 +2,7 @@
  * A client of a simulated node. It runs SQL through a real session, without a socket. A node that is killed never
  * answers its pending statements, so the client treats a timeout as a lost connection.
  */
-import { processIdOf } from '../pgwire/process-ids.ts';
+import { processIdOf } from '../../../base/process-ids.ts';
 import { must } from '../../../base/assert.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../sql/session/session-api.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { nodeOfProcess, processIdOf } from '../../../src/app/pgwire/process-ids.ts';
+import { nodeOfProcess, processIdOf } from '../../../base/process-ids.ts';
 
 it.each([0, 1, 127, 128, 129, 4095])(
   'a process id identifies node %d and fits in 31 bits',

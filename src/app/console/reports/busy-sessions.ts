@@ -4,7 +4,7 @@
  * keys of rows, as in `SHOW RANGES`.
  */
 import { shortenStatement } from '../../../../base/shorten-statement.ts';
-import { nodeOfProcess } from '../../pgwire/process-ids.ts';
+import { nodeOfProcess } from '../../../../base/process-ids.ts';
 import type { Done } from '../api.ts';
 import { LISTED_MAX, QUERY_READ_MAX, SESSIONS_LISTED_MAX } from '../bounds.ts';
 import { Refusal } from '../calls.ts';

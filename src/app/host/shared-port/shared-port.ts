@@ -17,7 +17,7 @@ import type net from 'node:net';
 import { listenWithoutReading } from '../../../../base/env/node/net/tcp-sockets.ts';
 import type { ListenAddress, Listener } from '../../../../base/env/sockets.ts';
 import { QuorateError } from '../../../../base/errors.ts';
-import { nodeOfProcess } from '../../pgwire/process-ids.ts';
+import { nodeOfProcess } from '../../../../base/process-ids.ts';
 import type { CancelRequest } from './messages.ts';
 import { NodeLink } from './node-link.ts';
 import { WaitingClient } from './waiting-client.ts';
