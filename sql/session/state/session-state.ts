@@ -99,7 +99,7 @@ const BULK_YIELDS = threshold('session-state.BULK_YIELDS', 100, 1);
 export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
   readonly options: SessionOptions;
-  /** As in `options`, until a majority has confirmed that version. */
+  /** The version of the roles that the login has used. It is cleared once a majority has confirmed that version. */
   unconfirmedRoles: number | undefined;
   readonly settings: Settings;
   readonly time: MessageTime;
