@@ -29,7 +29,7 @@ const ALLOWANCES: Readonly<Record<string, Allowance>> = {
   'tpcb-split functions': { percent: 15, reason: SAFE_DEFAULTS },
   'comment calls': { percent: 5.5, reason: SAFE_DEFAULTS },
   'comment functions': { percent: 4.5, reason: SAFE_DEFAULTS },
-  'comment bytes': { percent: 8.5, reason: SAFE_DEFAULTS },
+  'comment bytes': { percent: 7.7, reason: SAFE_DEFAULTS },
   'order bytes': { percent: 5, reason: SAFE_DEFAULTS },
 };
 
