@@ -165,8 +165,10 @@ function resolveDatabase(
   { database, user }: Pick<SessionOptions, 'database' | 'user'>,
   others: readonly string[] | undefined,
 ): Database | undefined {
-  // A client that is given no database name asks for the one named after the user.
-  const meansFirst = database === user || (others?.includes(database) ?? true);
+  // A client that is given no database name asks for the one named after the user. For a role, that database must
+  // exist, or an application whose database is missing would write to the first one.
+  const isAlias = database === user && roleNamed(roles, user) === undefined;
+  const meansFirst = isAlias || (others?.includes(database) ?? true);
   const first = meansFirst ? databaseWithOid(roles, FIRST_DATABASE) : undefined;
   return databaseNamed(roles, database) ?? first;
 }

@@ -39,16 +39,19 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 it.each([
-  ['ann', 'ann', '28000'],
-  ['dan', 'dan', '28000'],
+  ['ann', 'ann', '3D000'],
+  ['dan', 'dan', '3D000'],
   ['bob', 'postgres', '28000'],
   ['bob', 'quorate', '28000'],
-  ['bob', 'bob', '28000'],
+  ['bob', 'bob', '3D000'],
   ['cid', 'postgres', '28000'],
-  ['cid', 'cid', '28000'],
+  ['cid', 'cid', '3D000'],
   ['bob', 'shop', 'shop'],
   ['shop', 'shop', 'shop'],
-  ['eve', 'eve', 'eve'],
+  ['ann', 'postgres', '28000'],
+  ['dan', 'postgres', '28000'],
+  ['eve', 'eve', '3D000'],
+  ['eve', 'quorate', 'quorate'],
   ['eve', 'nowhere', '3D000'],
 ])('%s asks for %s and gets %s', async (user, database, expected) => {
   expect(await query(user, database, 'SELECT current_database()')).toBe(expected);
