@@ -29,6 +29,8 @@ export const LACKS = {
   fullDevice: process.platform !== 'linux',
   /** Only Linux has `/proc`. */
   procFiles: process.platform !== 'linux',
+  /** Only root can act as another user, and only Linux shows the user of a socket. */
+  otherUsers: process.platform !== 'linux' || process.geteuid?.() !== 0,
   /** Only Linux opens files with O_DSYNC. The others write in the event loop, and sync separately. */
   durableDsync: process.platform !== 'linux',
   /** macOS configures only 127.0.0.1. */

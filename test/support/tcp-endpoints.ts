@@ -23,6 +23,7 @@ interface EndpointOptions {
   /** The name under which the peers are dialed. */
   readonly peerHost?: string;
   readonly certificates?: PeerCertificates;
+  readonly isNetworkInsecure?: boolean;
   readonly introduction?: Introduction;
   readonly reception?: JoinHandler;
   /** The clock for the deadlines of connections. By default it stands still. */
@@ -43,6 +44,7 @@ export async function startEndpoint(
     clusterId = 'one',
     peerHost = LOOPBACK,
     certificates,
+    isNetworkInsecure = false,
     introduction = EMPTY_INTRODUCTION,
     reception,
     nowMs = () => 0,
@@ -50,7 +52,7 @@ export async function startEndpoint(
 ): Promise<Endpoint> {
   const peers = [...ports].map(([id, port]) => ({ id, host: peerHost, port }));
   const port = ports.get(self) ?? 0;
-  const identity = { self, clusterId, certificates };
+  const identity = { self, clusterId, certificates, isNetworkInsecure };
   const logLines: string[] = [];
   const warn = (_: unknown, text: string): void => {
     logLines.push(text);

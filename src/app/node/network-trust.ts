@@ -1,5 +1,5 @@
 /**
- * Decides whether nodes may communicate without TLS certificates. On a single host they may. On a network, anyone who
+ * Decides whether nodes may communicate without TLS certificates. On a single host they may (peer-user.ts). On a network, anyone who
  * reaches a peer port could read and change all data, so the operator must either provide certificates or declare the
  * network trusted.
  *

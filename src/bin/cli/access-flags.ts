@@ -27,7 +27,7 @@ export const ACCESS_FLAGS = {
   'insecure-network': {
     value: 'on|off',
     description:
-      'Allow nodes and remote clients to connect without certificates. Use it only on a fully trusted network.',
+      'Allow remote clients, and nodes of any host or user, to connect without certificates. Use it only on a fully trusted network.',
     shownDefault: 'off',
   },
   'console-sql': {

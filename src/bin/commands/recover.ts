@@ -185,7 +185,8 @@ async function checkPlan(plan: RecoveryPlan, { config, dir }: NodeDirectory): Pr
   );
   const own = membersOf(config).find(({ id }) => id === config.nodeId) ?? config;
   const certificates = await openCertificates(config.settings, own, dir);
-  const { answers } = await queryMembers({ members, certificates });
+  // An answer can only stop the recovery, so it counts whichever user sends it.
+  const { answers } = await queryMembers({ members, certificates, isNetworkInsecure: true });
   certificates?.close();
   const alive = answers.find(({ cluster }) => cluster.clusterId === config.clusterId);
   if (alive !== undefined) {

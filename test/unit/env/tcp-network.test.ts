@@ -18,6 +18,7 @@ import { LACKS } from '../../support/systems.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
+const WITHOUT_TLS = { certificates: undefined, isNetworkInsecure: false };
 afterEach(stopEndpoints);
 
 async function ports(): Promise<Map<NodeId, number>> {
@@ -241,14 +242,14 @@ describe('membership changes', () => {
     const a = await startEndpoint(A, at, { reception });
     const member = { host: LOOPBACK, port: a.network.port };
     const application = { clusterId: 'one', host: LOOPBACK, port: 9 };
-    expect(await requestJoin(member, undefined, application)).toEqual({
+    expect(await requestJoin(member, WITHOUT_TLS, application)).toEqual({
       kind: 'admitted',
       text: '9',
     });
     const older = await connect(a.network.port);
     older.write(Buffer.concat([hello('one', 2, PREVIOUS_VERSION), framed(Buffer.from('here'))]));
     await until(a, () => a.frames.length === 1);
-    expect((await requestJoin(member, undefined, application)).kind).toBe('admitted');
+    expect((await requestJoin(member, WITHOUT_TLS, application)).kind).toBe('admitted');
     a.network.setClusterVersion(RELEASE_VERSION);
     await closed(older);
     const again = await connect(a.network.port);

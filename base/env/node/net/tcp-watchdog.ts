@@ -8,9 +8,9 @@
  * connections in Linux's table of sockets, which counts unanswered retransmissions. Other systems have only keepalive.
  */
 import { fstatSync, writeSync } from 'node:fs';
-import fs from 'node:fs/promises';
 import type net from 'node:net';
 import { descriptorOf } from './direct-write.ts';
+import { readSocketTable } from './socket-table.ts';
 
 /** The default of `tcp_keepalives_idle`. */
 const KEEPALIVE_IDLE_MS = 20_000;
@@ -24,7 +24,6 @@ const STALLED_CHECKS = 3;
 /** Fewer unanswered packets can be ordinary loss. Window probes are up to two minutes apart. */
 const RETRANSMISSIONS_MIN = 3;
 const WINDOW_PROBES_MIN = 2;
-const TABLES = ['/proc/self/net/tcp', '/proc/self/net/tcp6'];
 /**
  * Matches a socket whose timer is for a retransmission (01) or a window probe (04). Captures its unacknowledged bytes,
  * retransmissions, unanswered probes and inode.
@@ -147,15 +146,13 @@ function periodOf(limitMs: number): number {
 /** Returns the backlogs by inode. A table that is missing or unreadable adds none, and so closes no connection. */
 async function readBacklogs(): Promise<ReadonlyMap<number, Backlog>> {
   const backlogs = new Map<number, Backlog>();
-  for (const table of TABLES) {
-    const text = await fs.readFile(table, 'latin1').catch(() => '');
-    for (const [, bytes, retransmissions, probes, inode] of text.matchAll(SENDING_SOCKET)) {
-      backlogs.set(Number(inode), {
-        bytes: Number(`0x${bytes}`),
-        retransmissions: Number(`0x${retransmissions}`),
-        probes: Number(probes),
-      });
-    }
+  const text = await readSocketTable().catch(() => '');
+  for (const [, bytes, retransmissions, probes, inode] of text.matchAll(SENDING_SOCKET)) {
+    backlogs.set(Number(inode), {
+      bytes: Number(`0x${bytes}`),
+      retransmissions: Number(`0x${retransmissions}`),
+      probes: Number(probes),
+    });
   }
   return backlogs;
 }

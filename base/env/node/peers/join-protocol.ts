@@ -8,8 +8,8 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { FrameSplitter, withLength } from './frame-splitter.ts';
 import { decodeRefusal } from './peer-hello.ts';
-import type { PeerCertificates } from './peer-tls.ts';
 import { certificateProblem, connectSecurely } from './peer-tls.ts';
+import { type PeerTrust, checkPeerUser } from './peer-user.ts';
 import { RELEASE_VERSION } from '../../../version.ts';
 
 export interface Cluster {
@@ -90,9 +90,9 @@ export function encodeJoinResponse({ kind, text }: JoinResponse): Buffer {
 
 export async function requestClusterInfo(
   member: Address,
-  certificates: PeerCertificates | undefined,
+  trust: PeerTrust,
 ): Promise<Cluster | NoResponse> {
-  const answer = await sendRequest(member, certificates, [CLUSTER_QUERY], ANSWER_MAX_MS);
+  const answer = await sendRequest(member, trust, [CLUSTER_QUERY], ANSWER_MAX_MS);
   if ('problem' in answer) return answer;
   const [magic, id, founders, membership = ''] = answer;
   if (magic !== CLUSTER_INFO || id === undefined || founders === undefined)
@@ -102,11 +102,11 @@ export async function requestClusterInfo(
 
 export async function requestJoin(
   member: Address,
-  certificates: PeerCertificates | undefined,
+  trust: PeerTrust,
   { clusterId, host, port }: JoinRequest,
 ): Promise<JoinResponse> {
   const lines = [JOIN_REQUEST, clusterId, host, String(port), String(RELEASE_VERSION)];
-  const answer = await sendRequest(member, certificates, lines, JOIN_TIMEOUT_MS);
+  const answer = await sendRequest(member, trust, lines, JOIN_TIMEOUT_MS);
   if ('problem' in answer) {
     const { problem } = answer;
     if (problem !== undefined) return { kind: 'refused', text: problem };
@@ -121,10 +121,11 @@ export async function requestJoin(
 /** Sends one request on a new connection, and returns the lines of the response. */
 async function sendRequest(
   address: Address,
-  certificates: PeerCertificates | undefined,
+  trust: PeerTrust,
   lines: readonly string[],
   maxMs: number,
 ): Promise<readonly string[] | NoResponse> {
+  const { certificates } = trust;
   const socket =
     certificates === undefined ? net.connect(address) : connectSecurely(certificates, address);
   socket.setTimeout(maxMs, () => socket.destroy(new Error('no answer')));
@@ -134,7 +135,7 @@ async function sendRequest(
     const problem =
       socket instanceof tls.TLSSocket
         ? certificateProblem(socket, { other: host, self: 'this node', host })
-        : undefined;
+        : await userProblem(socket, trust);
     if (problem !== undefined) return { problem };
     socket.write(framed(lines));
     const splitter = new FrameSplitter();
@@ -153,6 +154,13 @@ async function sendRequest(
   } finally {
     socket.destroy();
   }
+}
+
+function userProblem(socket: net.Socket, trust: PeerTrust): Promise<string | undefined> {
+  return new Promise((resolve, reject) => {
+    socket.once('error', reject).once('close', () => reject(new Error('closed')));
+    checkPeerUser(socket, trust, resolve);
+  });
 }
 
 function framed(lines: readonly string[]): Buffer {

@@ -13,8 +13,8 @@ import type { NodeId } from '../../../ids.ts';
 import { FrameSplitter, withLength } from './frame-splitter.ts';
 import { HELLO_BYTES_MAX, decodeRefusal, encodeHello, encodeRefusal } from './peer-hello.ts';
 import { peerResolver } from './peer-resolver.ts';
-import type { PeerCertificates } from './peer-tls.ts';
 import { certificateProblem, connectSecurely } from './peer-tls.ts';
+import { type PeerTrust, checkPeerUser } from './peer-user.ts';
 import type { RefusalLog } from '../net/refusal-log.ts';
 import { writeDirectly } from '../net/direct-write.ts';
 
@@ -24,11 +24,9 @@ export interface PeerAddress {
   readonly port: number;
 }
 
-export interface LinkOptions {
+export interface LinkOptions extends PeerTrust {
   readonly self: NodeId;
   readonly clusterId: string;
-  /** If set, connections use mutual TLS, and only nodes with a valid certificate are accepted. */
-  readonly certificates: PeerCertificates | undefined;
 }
 
 /**
@@ -108,7 +106,9 @@ export class PeerLink {
     const { certificates } = this.#options;
     if (certificates === undefined) {
       const socket = net.connect({ ...target, noDelay: true, keepAlive: true });
-      socket.on('connect', () => this.#onConnected(socket));
+      socket.on('connect', () => {
+        checkPeerUser(socket, this.#options, (problem) => this.#onChecked(socket, problem));
+      });
       this.#watch(socket);
     } else {
       const socket = connectSecurely(certificates, target);
@@ -137,7 +137,8 @@ export class PeerLink {
       socket.destroy();
       if (reason === undefined) return;
       this.#logRefusal(`refused by ${this.#name}: ${reason}`);
-      this.#host.onRefused(reason);
+      // Until its certificate or user has been accepted, the other end may not be the peer.
+      if (this.#isConnected) this.#host.onRefused(reason);
     });
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
@@ -167,6 +168,10 @@ export class PeerLink {
       self: `node ${this.#options.self}`,
       host,
     });
+    this.#onChecked(socket, problem);
+  }
+
+  #onChecked(socket: net.Socket, problem: string | undefined): void {
     if (problem === undefined) {
       this.#onConnected(socket);
       return;

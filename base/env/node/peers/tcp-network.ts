@@ -38,6 +38,7 @@ import type { Hello } from './peer-hello.ts';
 import type { LinkOptions, PeerAddress } from './peer-link.ts';
 import { ACKNOWLEDGEMENT, PeerLink } from './peer-link.ts';
 import { TLS_HANDSHAKE, certificateProblem, tlsAcceptor } from './peer-tls.ts';
+import { checkPeerUser } from './peer-user.ts';
 import { writeDirectly } from '../net/direct-write.ts';
 import { RefusalLog } from '../net/refusal-log.ts';
 import { SERVER_OPTIONS, withSharedReads } from '../net/shared-reads.ts';
@@ -227,9 +228,9 @@ export class TcpNetwork implements Network {
     const options = { noDelay: true, highWaterMark: HIGH_WATER_BYTES };
     if (certificates === undefined) {
       return net.createServer({ ...options, ...SERVER_OPTIONS }, (accepted) => {
-        const socket = withSharedReads(accepted, HIGH_WATER_BYTES);
+        const socket = withSharedReads(accepted, HIGH_WATER_BYTES).pause();
         this.#onAccepted(socket);
-        this.#receive(socket);
+        checkPeerUser(socket, this.#options, (problem) => this.#receive(socket.resume(), problem));
       });
     }
     const secure = tlsAcceptor(certificates, {
@@ -249,7 +250,8 @@ export class TcpNetwork implements Network {
     socket.on('close', () => this.#sockets.delete(socket));
   }
 
-  #receive(socket: net.Socket): void {
+  /** With a `problem`, the connection is refused at its first frame. */
+  #receive(socket: net.Socket, problem?: string): void {
     let from: NodeId | undefined;
     let isFirst = true;
     let isRefused = false;
@@ -276,7 +278,8 @@ export class TcpNetwork implements Network {
         const frame = splitter.next(from === undefined ? HELLO_BYTES_MAX : FRAME_BYTES_MAX);
         if (frame === undefined) return;
         if (from === undefined) {
-          from = this.#admit(frame === 'bad' ? chunk : frame, socket);
+          if (problem === undefined) from = this.#admit(frame === 'bad' ? chunk : frame, socket);
+          else this.#refuse(socket, socket.remoteAddress ?? '?', problem);
           isRefused = from === undefined;
           if (from === undefined) return;
           this.#onHello(from, socket);

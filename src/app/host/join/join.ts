@@ -98,6 +98,7 @@ async function awaitMembership(
 ): Promise<JoinResult> {
   const { dir, settings } = joining;
   const certificates = await openCertificates(settings, own, dir);
+  const target = { members, certificates, isNetworkInsecure: settings.isNetworkInsecure };
   const place = listed.findIndex((member) => addressOf(member) === addressOf(own)) + 1;
   const printed = new Set<string>();
   const printOnce = (text: string): void => {
@@ -114,7 +115,7 @@ async function awaitMembership(
   const beforeAdmission = (cluster: ClusterConfig) => checkJoiningNode(joining, own, cluster);
   try {
     for (let looks = 0; ; looks++) {
-      const found = await tryJoin({ members, certificates }, { own, id, beforeAdmission });
+      const found = await tryJoin(target, { own, id, beforeAdmission });
       if ('id' in found) return found;
       for (const problem of found.problems) printOnce(problem);
       if (looks === POLLS_BEFORE_NOTICE && place === 0 && found.problems.length === 0)

@@ -9,15 +9,14 @@ import type {
 } from '../../../../cluster/membership/membership-record.ts';
 import { nodeIn } from '../../../../cluster/membership/membership-record.ts';
 import { requestClusterInfo, requestJoin } from '../../../../base/env/node/peers/join-protocol.ts';
-import type { PeerCertificates } from '../../../../base/env/node/peers/peer-tls.ts';
+import type { PeerTrust } from '../../../../base/env/node/peers/peer-user.ts';
 import { ConfigError, parseMembers } from '../../node/config.ts';
 import type { ClusterConfig } from '../../node/members.ts';
 import { addressOf, membersOf } from '../../node/members.ts';
 import type { Admission } from '../../node/node-ports.ts';
 
-export interface JoinTarget {
+export interface JoinTarget extends PeerTrust {
   readonly members: readonly NodeAddress[];
-  readonly certificates: PeerCertificates | undefined;
 }
 
 export interface JoinResult extends ClusterConfig {
@@ -36,17 +35,11 @@ interface MemberResponses extends JoinProblems {
   readonly answers: readonly { readonly member: NodeAddress; readonly cluster: ClusterConfig }[];
 }
 
-export async function queryMembers({
-  members,
-  certificates,
-}: JoinTarget): Promise<MemberResponses> {
+export async function queryMembers({ members, ...trust }: JoinTarget): Promise<MemberResponses> {
   const answers: MemberResponses['answers'][number][] = [];
   const problems: string[] = [];
   const hear = async (member: NodeAddress): Promise<void> => {
-    const answer = await requestClusterInfo(
-      { host: member.host, port: member.peerPort },
-      certificates,
-    );
+    const answer = await requestClusterInfo({ host: member.host, port: member.peerPort }, trust);
     if ('id' in answer) {
       const membership =
         answer.roster === '' ? undefined : (JSON.parse(answer.roster) as MembershipRecord);
@@ -94,7 +87,7 @@ export async function tryJoin(
   const delays: string[] = [];
   for (const { member } of answers) {
     const at = { host: member.host, port: member.peerPort };
-    const { kind, text } = await requestJoin(at, asking.certificates, { clusterId, host, port });
+    const { kind, text } = await requestJoin(at, asking, { clusterId, host, port });
     if (kind === 'admitted') {
       const admission = JSON.parse(text) as Admitted;
       const { id, roster: membership } = admission.admission;

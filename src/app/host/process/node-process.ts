@@ -319,6 +319,7 @@ async function openNode(
   const identity = { self: nodeId(config.nodeId), clusterId, certificates };
   const network = {
     ...identity,
+    isNetworkInsecure: config.settings.isNetworkInsecure,
     host,
     port,
     peers,

@@ -66,7 +66,8 @@ export class SavedMembership {
     while (members.length > 0) {
       await sleep(POLL_MS, undefined, { ref: false });
       if (node.isReady) return;
-      const { answers } = await queryMembers({ members, certificates });
+      const { isNetworkInsecure } = this.#config.settings;
+      const { answers } = await queryMembers({ members, certificates, isNetworkInsecure });
       const own = answers.find(({ cluster }) => cluster.clusterId === this.#config.clusterId);
       if (own?.cluster.roster !== undefined) await node.membership.adopt(own.cluster.roster);
     }

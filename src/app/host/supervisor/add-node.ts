@@ -82,10 +82,11 @@ async function admit(addition: Addition): Promise<NodeConfig> {
   const ports = await freePorts(addition);
   const own = { host, peerPort: ports.peerPort };
   const certificates = await openCertificates(settings, own, path.join(dataDir, 'adding'));
+  const { isNetworkInsecure } = settings;
   const seeker = { own, id: undefined, beforeAdmission: () => Promise.resolve() };
   try {
     for (let attempt = 1; ; attempt++) {
-      const place = await tryJoin({ members, certificates }, seeker);
+      const place = await tryJoin({ members, certificates, isNetworkInsecure }, seeker);
       if ('id' in place) {
         const { id: nodeId, clusterId, members: founders, roster: membership } = place;
         const config = {
