@@ -238,6 +238,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     requireStorable(this.ports.clusterVersion(), before, descriptor);
     const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);
+    this.ports.replaced?.getOrInsert(after.id, before);
     this.ports.journal?.writes.push({ before, after });
     yield* updateGraph(this, before, after);
     return after;
@@ -251,6 +252,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     yield* this.retireStorageId(descriptor);
     yield* removeStorageIds(this.ports.txn, descriptor);
     for (const name of nameEntriesOf(descriptor).keys()) yield* catalog.removeName(schema, name);
+    this.ports.replaced?.getOrInsert(id, descriptor);
     yield* catalog.remove(id);
     yield* updateGraph(this, descriptor, undefined);
   }

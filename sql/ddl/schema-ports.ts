@@ -84,6 +84,8 @@ export interface SchemaPorts {
    * descriptor before the statement. See write-refusals.ts.
    */
   readonly republished: Map<number, Descriptor | undefined>;
+  /** Collects the descriptor from before the statement for each id that it writes or removes (unsent-changes.ts). */
+  readonly replaced?: Map<number, Descriptor | undefined> | undefined;
   uniqueInt(): bigint;
   nodes(): readonly NodeInfo[];
   /**

@@ -325,7 +325,8 @@ export class DatabaseFeed<Route> {
       if (rowKey === undefined)
         return { kind: 'message', ts, ...decodeMessageRow({ key, value: must(value) }) };
       const { table } = must(this.#tables.at(rowKey));
-      return { ...decodeChange({ ...change, key: rowKey }, table, table), isTransient: true };
+      const isTransient = this.#transientKeys.isEarlier(key) || value !== undefined;
+      return { ...decodeChange({ ...change, key: rowKey }, table, table), isTransient };
     }
     const { table } = must(this.#tables.at(change.key));
     const replaced = change.ts === this.#catalogTs ? this.#replaced.get(table.id) : undefined;

@@ -21,7 +21,7 @@ export interface RowChange {
   /** The table just before the commit, and the old row of an update or delete, with a value for each of its columns. */
   readonly oldTable: TableDescriptor;
   readonly old: Row | undefined;
-  /** True for the insert and the delete of a row that did not outlast its transaction. */
+  /** True for the changes of transient rows, except for the last delete of each key. */
   readonly isTransient?: boolean;
 }
 

@@ -1,7 +1,8 @@
 /**
  * Turns the copies of transient rows (transient-rows.ts) into inserts and deletes, which precede the other deletes of
  * their transaction. A consumer still has all older rows at that point. A copy is therefore left out if one of its
- * unique keys was in use before the commit, which also leaves out the rows that were only updated and deleted.
+ * unique keys was in use before the commit, which leaves out the rows that were only updated and deleted. The
+ * transaction has refused to delete any other such row that a slot could send (transient-recorder.ts).
  */
 import { must } from '../../base/assert.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
@@ -25,6 +26,7 @@ const PARALLEL_READS = threshold('transient-changes.PARALLEL_READS', 32, 1);
 interface Copy extends TransientRow {
   readonly ts: Timestamp;
   readonly key: Key;
+  readonly copyKey: Key;
 }
 
 interface TransientPorts {
@@ -44,11 +46,11 @@ export class TransientChanges {
     this.#ports = ports;
   }
 
-  /** Ignores the copy if its transaction went on to truncate the table, or to change its columns. */
-  add(table: TableDescriptor, key: Key, { ts, value }: FeedChange): void {
+  /** Ignores the copy if its transaction then changed the table's storage or columns (unsent-changes.ts). */
+  add(table: TableDescriptor, key: Key, { key: copyKey, ts, value }: FeedChange): void {
     const row = decodeTransientRow(must(value));
     if (!key.startsWith(codecOf(table).prefix) || row.columnIds !== columnIdsOf(table)) return;
-    this.#copies.push({ ...row, ts, key });
+    this.#copies.push({ ...row, ts, key, copyKey });
     this.lastTs = ts;
   }
 
@@ -64,13 +66,20 @@ export class TransientChanges {
       const checking = commits.splice(0, PARALLEL_READS.value).map((each) => this.#newOnes(each));
       for (const copies of await Promise.all(checking)) {
         order.cut();
-        for (const { key, ts, value } of copies)
-          order.push({ key: keys.copy(key), ts, value, old: undefined }, RANK.delete);
+        for (const { copyKey, ts, value } of copies) {
+          order.push({ key: copyKey, ts, value, old: undefined }, RANK.delete);
+          if (keys.isEarlier(copyKey)) this.#pushDeletion(copyKey, ts, value);
+        }
         order.cut();
-        for (const { key, ts, value } of copies)
-          order.push({ key: keys.deletion(key), ts, value: undefined, old: value }, RANK.delete);
+        for (const { copyKey, ts, value } of copies)
+          if (!keys.isEarlier(copyKey)) this.#pushDeletion(copyKey, ts, value);
       }
     }
+  }
+
+  #pushDeletion(copyKey: Key, ts: Timestamp, old: Uint8Array): void {
+    const { keys, order } = this.#ports;
+    order.push({ key: keys.deletionOf(copyKey), ts, value: undefined, old }, RANK.delete);
   }
 
   async #newOnes(copies: readonly Copy[]): Promise<Copy[]> {

@@ -403,3 +403,16 @@ it('sends the rows that a transaction inserts and deletes, even if it began befo
   expect(insertedIds(consumer)).toEqual([1, 1, 2, 2, 1, 1]);
   expect(consumer.changes.some(({ text }) => text.includes('x'.repeat(500_000)))).toBe(true);
 });
+
+it('does not commit the drop of a changed table after a slot has been created', async () => {
+  const { sql, connect } = await start(3);
+  const writer = await connect(2);
+  await writer.query('BEGIN; INSERT INTO t VALUES (1); DROP TABLE t');
+  await sql(CREATE);
+  expect(await writer.query('COMMIT')).toEqual(['40001']);
+  expect(await sql('INSERT INTO t VALUES (1); DROP TABLE t')).toBe('55006');
+  await sql('CREATE PUBLICATION p FOR TABLE t');
+  await sql("SELECT pg_create_logical_replication_slot('b', 'pgoutput')");
+  expect(await sql('INSERT INTO t VALUES (1); DROP PUBLICATION p')).toBe('55006');
+  expect(await sql('INSERT INTO t VALUES (1); TRUNCATE t')).toBe('55006');
+});

@@ -28,12 +28,12 @@ const LAST_OWN_OFFSET = 1001;
 const SHARED_OFFSETS = {
   message: 1002,
   truncate: 1002,
-  'transient insert': 1002,
+  transient: 1002,
   delete: 1002,
   update: 1004,
   insert: 1006,
 } as const;
-/** After the insert of a transient row, later kinds move up, so that its delete has a higher offset. */
+/** After the insert of a transient row, later kinds move up, so that its key's last delete has a higher offset. */
 const TRANSIENT_SHIFT = 2;
 
 export type ChangeKind = keyof typeof SHARED_OFFSETS;
@@ -77,7 +77,7 @@ export function nextOffset(
   followsTransient: boolean,
 ): number {
   if (previous < LAST_OWN_OFFSET) return previous + 1;
-  const isShifted = followsTransient && kind !== 'transient insert';
+  const isShifted = followsTransient && kind !== 'transient';
   const shared = SHARED_OFFSETS[kind] + (isShifted ? TRANSIENT_SHIFT : 0);
   return Math.max(previous, shared === resumedAt ? shared + 1 : shared);
 }

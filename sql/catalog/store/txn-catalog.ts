@@ -25,6 +25,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../descriptors.ts';
+import { isTruncated } from '../descriptors.ts';
 import type { EventTriggerDescriptor } from '../event-triggers.ts';
 import { NO_SCHEMA } from '../publications.ts';
 import { rolesIn } from '../roles/databases.ts';
@@ -114,6 +115,8 @@ export class TxnCatalog {
   #dropped: readonly number[] = [];
   /** The encodings of `#changes`. With them, the node's next schema change need not decode what this one wrote. */
   #encoded: Map<number, { descriptor: Descriptor; bytes: Uint8Array }> | undefined;
+  /** The written descriptors that have truncated their tables. Only those in `#changes` count. */
+  #truncations: Set<Descriptor> | undefined;
   #writes: CatalogWrite | undefined;
   #hasChanged = false;
   #lastMark: CatalogMark | undefined;
@@ -520,6 +523,13 @@ export class TxnCatalog {
     return this.#changes.some((each) => each.id === id && each.version === 1);
   }
 
+  /** Returns true if this transaction has truncated the permanent table. */
+  hasTruncated(id: number): boolean {
+    const truncations = this.#truncations;
+    if (truncations === undefined) return false;
+    return this.#changes.some((each) => each.id === id && truncations.has(each));
+  }
+
   /** Returns true if this transaction has dropped the descriptor. */
   hasDropped(id: number): boolean {
     return isTemporaryId(id) ? this.temporary?.byId(id) === undefined : this.#dropped.includes(id);
@@ -594,6 +604,9 @@ export class TxnCatalog {
     yield* this.#change(keys, id);
     if (isTableOrView(descriptor) && this.#mayChangeQueries(descriptor))
       yield* this.#writeMarker(id);
+    const before = this.#local?.get(id);
+    if (before?.kind === 'table' && descriptor.kind === 'table' && isTruncated(before, descriptor))
+      (this.#truncations ??= new Set()).add(descriptor);
     this.#changes = [...this.#changes, descriptor];
     if (descriptor.kind === 'roles') this.#ownRoles = descriptor;
     const bytes = encodeDescriptor(seenFrom(FIRST_DATABASE, descriptor));

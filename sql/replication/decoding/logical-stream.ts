@@ -193,7 +193,7 @@ export class LogicalStream {
       if (kind === 'truncate') this.#truncates.push(change);
       else if (kind === 'message') this.#sendMessage(change);
       else {
-        const place = kind === 'insert' && change.isTransient === true ? 'transient insert' : kind;
+        const place = change.isTransient === true ? 'transient' : kind;
         this.#send(ts, place, feed.routeOf(change.table.id).get().changeOf(kind, change));
       }
       if (this.#isFull()) yield this.#out.take(justBefore(ts));
@@ -249,7 +249,7 @@ export class LogicalStream {
       const { requested } = this.#options;
       this.#resumedAt = requested === undefined ? undefined : offsetWithin(ts, requested);
     }
-    this.#hasTransient ||= kind === 'transient insert';
+    this.#hasTransient ||= kind === 'transient';
     return (this.#offset = nextOffset(this.#offset, kind, this.#resumedAt, this.#hasTransient));
   }
 

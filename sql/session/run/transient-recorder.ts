@@ -2,7 +2,8 @@
  * Copies a row that its own transaction has written and is about to delete, so that replication slots can send it
  * (transient-rows.ts). The copy is an ordinary write, which a savepoint or a replay undoes.
  *
- * The recorder cannot tell an inserted row from an updated one. The feed leaves out the latter (transient-changes.ts).
+ * Telling an inserted row from an updated one takes a read. The recorder makes it only if it may have to refuse the
+ * deletion, because a subscriber could not apply the row. Otherwise the feed makes it (transient-changes.ts).
  */
 import { must } from '../../../base/assert.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
@@ -19,6 +20,7 @@ import { NEWEST_SLOT_KEY } from '../../catalog/replication/slot-rows.ts';
 import { SlotStore } from '../../catalog/replication/slot-store.ts';
 import {
   columnIdsOf,
+  decodeTransientRow,
   encodeTransientRow,
   TransientKeys,
 } from '../../catalog/replication/transient-rows.ts';
@@ -26,13 +28,11 @@ import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { uniqueKeysOf } from '../../exec/tables/row-entries.ts';
+import { indexOfKey, uniqueKeysOf } from '../../exec/tables/row-entries.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import type { TransientRows } from '../../exec/tables/table-writer.ts';
 import type { Row } from '../../types/datum.ts';
-import type { SessionWith } from '../state/session-context.ts';
-
-type RecorderContext = SessionWith<'block' | 'signal' | 'shared.kv' | 'shared.catalogCache'>;
+import { existedBefore, slotForInserts, type SlotContext } from './slot-reach.ts';
 
 interface SlotCheck {
   readonly txnId: string;
@@ -41,10 +41,10 @@ interface SlotCheck {
 }
 
 export class TransientRecorder implements TransientRows {
-  readonly #ctx: RecorderContext;
+  readonly #ctx: SlotContext;
   #lastCheck: SlotCheck | undefined;
 
-  constructor(ctx: RecorderContext) {
+  constructor(ctx: SlotContext) {
     this.#ctx = ctx;
   }
 
@@ -56,20 +56,37 @@ export class TransientRecorder implements TransientRows {
     const { kv, catalogCache } = this.#ctx.shared;
     const { txn } = must(this.#ctx.block);
     const { table } = codec;
-    if (!isPublishable(table) || table.indexes.some(hasNoUniqueEntries)) return;
-    if (kv.clusterVersion() < SAFE_DEFAULTS_VERSION || !(yield* this.#hasSlots(txn))) return;
-    const keys = new TransientKeys(catalogCache.database);
-    const uniqueKeys = uniqueKeysOf(codec, row).filter((each) => !each.startsWith(codec.prefix));
-    const markers = uniqueKeys.map((each) => keys.marker(each));
-    // All copies are sent as inserts before the first is deleted, so no two of them may share a unique key.
-    if ([keys.copy(key), ...markers].some((each) => txn.wrote(each))) return;
+    if (!isPublishable(table) || kv.clusterVersion() < SAFE_DEFAULTS_VERSION) return;
+    if (!(yield* this.#hasSlots(txn))) return;
     const value = yield* wait(txn.get(key, codec.keyFence));
     // Only the update of an older row has references.
     if (value === undefined || value[0] === WITH_REFERENCES) return;
-    if (value.length > MESSAGE_BYTES_MAX) throw tooLarge(table.name);
+    const keys = new TransientKeys(catalogCache.database);
+    const uniqueKeys = uniqueKeysOf(codec, row).filter((each) => !each.startsWith(codec.prefix));
+    const copyKey = keys.copy(key);
+    const earlier = txn.wrote(copyKey) ? yield* wait(txn.get(copyKey, undefined)) : undefined;
+    const unchecked = table.indexes.find(hasNoUniqueEntries);
+    const isTooLarge = value.length > MESSAGE_BYTES_MAX;
+    if (uniqueKeys.length > 0 || unchecked !== undefined || isTooLarge) {
+      const [isOlderRow, ...wereUsed] = yield* existedBefore(this.#ctx, [key, ...uniqueKeys]);
+      if (isOlderRow === true) return;
+      // The last copies are all sent as inserts before the first is deleted, so no two may share a unique key.
+      const own = earlier === undefined ? [] : decodeTransientRow(earlier).uniqueKeys;
+      const reused = uniqueKeys.find(
+        (each, i) => wereUsed[i] === true || (txn.wrote(keys.marker(each)) && !own.includes(each)),
+      );
+      const index = unchecked ?? (reused === undefined ? undefined : indexOfKey(codec, reused));
+      if (index !== undefined || isTooLarge) {
+        const slot = yield* slotForInserts(this.#ctx, table);
+        if (slot === undefined) return;
+        throw index ? mayCollide(table.name, index.name, slot.name) : tooLarge(table.name);
+      }
+    }
+    if (earlier !== undefined)
+      yield* wait(txn.put(keys.earlierCopy(key, kv.uniqueInt()), earlier, undefined));
     const copy = encodeTransientRow({ columnIds: columnIdsOf(table), uniqueKeys, value });
-    yield* wait(txn.put(keys.copy(key), copy, undefined));
-    for (const marker of markers) yield* wait(txn.delete(marker, undefined));
+    yield* wait(txn.put(copyKey, copy, undefined));
+    for (const each of uniqueKeys) yield* wait(txn.delete(keys.marker(each), undefined));
   }
 
   /** If the answer is no, a slot that is created after the snapshot conflicts with the transaction. */
@@ -92,6 +109,14 @@ export class TransientRecorder implements TransientRows {
 /** Whether a constraint can reject a row without an equal key, so that the feed could not rule out a collision. */
 function hasNoUniqueEntries(index: IndexDescriptor): boolean {
   return index.timing !== undefined || isExclusion(index);
+}
+
+function mayCollide(table: string, index: string, slot: string): SqlError {
+  const message = `cannot delete this row from "${table}" in the transaction that inserted it`;
+  return new SqlError(SQLSTATE.OBJECT_IN_USE, message, {
+    detail: `Replication slot "${slot}" could not send the row, because it might violate "${index}" at a subscriber.`,
+    hint: 'Commit the insert first, and delete the row in a later transaction.',
+  });
 }
 
 function tooLarge(name: string): SqlError {

@@ -1,6 +1,7 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
 import { migrateCatalog } from '../../migrations/catalog-migration.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
@@ -24,6 +25,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 import { mayBeNewerThanSnapshot } from '../run/newer-snapshot.ts';
 import { scheduleMove } from './move-completion.ts';
+import { requireChangesSendable } from './unsent-changes.ts';
 
 interface SchemaChange {
   readonly tag: string;
@@ -138,7 +140,9 @@ function* attempt(run: ChangeRun): Steps<Applied | undefined> {
   const notices: Notice[] = [];
   run.latest.notices = notices;
   ctx.sequences.begin(sequenceNames(ctx));
+  const replaced = new Map<number, Descriptor | undefined>();
   const editor = makeEditor(ctx, block, job, {
+    replaced,
     journal: events?.journal,
     moveLater: (table) => scheduleMove(ctx, table),
     note: (notice) => notices.push(notice),
@@ -151,6 +155,7 @@ function* attempt(run: ChangeRun): Steps<Applied | undefined> {
   yield* updateWriteRefusals(editor);
   // New refusals of a partitioned table are a new definition, which its partitions record.
   yield* propagateToChildren(editor);
+  yield* requireChangesSendable(ctx, replaced);
   block.hasSkippedAdvance ||= editor.hasNewObject && !isFirstChange;
   return { editor, notices };
 }

@@ -1,7 +1,7 @@
 /** Builds the `SchemaEditor` for a DDL statement from the session's transaction, settings and planner. */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { DdlJournal } from '../../ddl/ddl-journal.ts';
 import type { RepeatedIds } from '../../ddl/repeated-ids.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -23,6 +23,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { withReferentialWork } from './deferred-checks.ts';
 import { settingOf } from './setting-statements.ts';
+import { requireNoUnsentInserts } from './unsent-changes.ts';
 
 /** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
 export const ROWS_PER_OBJECT = 64;
@@ -35,6 +36,7 @@ export interface EditorHooks {
   readonly rowsOf?: ((ports: RewritePorts) => SchemaRows) | undefined;
   readonly repeatedIds?: RepeatedIds | undefined;
   readonly journal?: DdlJournal | undefined;
+  readonly replaced?: Map<number, Descriptor | undefined>;
   readonly fillsLater?: boolean;
 }
 
@@ -48,6 +50,7 @@ export function makeEditor(
     moveLater,
     repeatedIds,
     journal,
+    replaced,
     fillsLater = false,
     rowsOf = (ports) => new TableRewrite(ports),
   }: EditorHooks,
@@ -113,6 +116,7 @@ export function makeEditor(
     clusterVersion: () => kv.clusterVersion(),
     unsettled: new Map(),
     republished: new Map(),
+    replaced,
     buildLater,
     moveLater,
     uniqueInt: () => kv.uniqueInt(),
@@ -136,8 +140,9 @@ function* truncating(
   tables: readonly TableDescriptor[],
   truncate: () => Steps<void>,
 ): Steps<void> {
-  if (tables.every(({ triggers }) => triggers === undefined)) return yield* truncate();
-  yield* withReferentialWork(ctx, block, (work) => betweenTriggers(work, tables, truncate));
+  if (tables.every(({ triggers }) => triggers === undefined)) yield* truncate();
+  else yield* withReferentialWork(ctx, block, (work) => betweenTriggers(work, tables, truncate));
+  for (const table of tables) yield* requireNoUnsentInserts(ctx, table);
 }
 
 function* betweenTriggers(

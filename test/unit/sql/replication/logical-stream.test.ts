@@ -4,6 +4,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { encodeMessageRow } from '../../../../sql/catalog/replication/message-rows.ts';
 import { coverSpans } from '../../../../sql/feed/followed-tables.ts';
+import type { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { LogicalStream } from '../../../../sql/replication/decoding/logical-stream.ts';
 import {
@@ -458,24 +459,29 @@ describe('a row that its transaction inserts and deletes', () => {
   it.each([
     ['UPDATE o SET u = 9 WHERE id = 1; DELETE FROM o WHERE id = 1', ['D o K(1,)']],
     [
-      'UPDATE o SET u = 9 WHERE id = 1; INSERT INTO o VALUES (5, 1); DELETE FROM o WHERE id = 5',
-      ['U o N(1,9)'],
-    ],
-    [
-      'INSERT INTO o VALUES (5, 9); DELETE FROM o WHERE u = 9; INSERT INTO o VALUES (6, 9); DELETE FROM o WHERE u = 9',
-      ['I o N(5,9)', 'D o K(5,)'],
+      `INSERT INTO o VALUES (5, 9); DELETE FROM o WHERE id = 5; INSERT INTO o VALUES (5, 8); DELETE FROM o WHERE id = 5;
+       INSERT INTO o VALUES (5, 8), (4, 4); DELETE FROM o WHERE id > 2`,
+      [
+        'I o N(5,9)',
+        'D o K(5,)',
+        'I o N(5,8)',
+        'D o K(5,)',
+        'I o N(4,4)',
+        'I o N(5,8)',
+        'D o K(4,)',
+        'D o K(5,)',
+      ],
     ],
     [
       'BEGIN; INSERT INTO o VALUES (5, 9); SAVEPOINT s; DELETE FROM o WHERE id = 5; ROLLBACK TO s; COMMIT',
       ['I o N(5,9)'],
     ],
-    ['INSERT INTO o VALUES (5, 9); DELETE FROM o WHERE id = 5; ALTER TABLE o ADD n int', []],
   ])('never collides at a subscriber: %s', async (text, expected) => {
     expect(await changesOf('', text)).toEqual(expected);
   });
 
   it('leaves a subscriber with the same rows after any three statements', async () => {
-    const { sql, published } = await setUp(OUTBOX);
+    const { kv, sql, read } = await setUp(OUTBOX);
     await sql(SLOT);
     const statements = [
       'INSERT INTO o VALUES (3, 3) ON CONFLICT DO NOTHING',
@@ -491,8 +497,12 @@ describe('a row that its transaction inserts and deletes', () => {
         `${text}; DELETE FROM o WHERE id <> 2 AND id <> 1`,
         'DELETE FROM o; INSERT INTO o VALUES (1, 1), (2, 2)',
       ]);
+    const after = kv.now();
+    for (const text of texts)
+      await sql(text).catch((error: unknown) => expect(error).toMatchObject({ sqlState: '55006' }));
+    const messages = (await read(after, 'pgoutput', PGOUTPUT)).map(({ bytes }) => bytes);
     const rows = new Map([['1', '1']]).set('2', '2');
-    for (const line of (await published(...texts)).filter((each) => !each.startsWith('R'))) {
+    for (const line of describePgoutput(messages).filter((each) => !each.startsWith('R'))) {
       const [id = '', u] = line.match(/-?\d+/g) ?? [];
       expect(rows.delete(id), line).toBe(!line.startsWith('I'));
       if (u === undefined) continue;
@@ -500,6 +510,21 @@ describe('a row that its transaction inserts and deletes', () => {
       rows.set(id, u);
     }
     expect(Object.fromEntries(rows)).toEqual({ 1: '1', 2: '2' });
+  });
+
+  it('has the highest LSN at the last delete of a key that it has used many times', async () => {
+    const { kv, sql, read } = await setUp(OUTBOX);
+    await sql(SLOT);
+    const after = kv.now();
+    await sql(`DO 'BEGIN FOR i IN 1..600 LOOP
+      INSERT INTO o VALUES (5, -i); DELETE FROM o WHERE id = 5; END LOOP; END'`);
+    const changes = await withBulkSizes({ feedBatchBytes: 500 }, () =>
+      read(after, 'pgoutput', PGOUTPUT),
+    );
+    expect(describePgoutput(changes.map(({ bytes }) => bytes)).slice(1)).toEqual(
+      Array.from({ length: 600 }, (_, i) => [`I o N(5,${-1 - i})`, 'D o K(5,)']).flat(),
+    );
+    expect(changes.slice(-4).map(({ offset }) => offset)).toEqual([1002, 1002, 1004, 1016]);
   });
 
   it('is deleted at a higher LSN, however the stream is divided into batches', async () => {
@@ -523,6 +548,82 @@ describe('a row that its transaction inserts and deletes', () => {
       '1016 COMMIT',
     ]);
     expect(await withBulkSizes({ feedBatchBytes: 5000 }, lines)).toEqual(whole);
+  });
+});
+
+describe('a statement that would keep changes from a slot', () => {
+  const SCHEMA = `${TABLE} ${PARTITIONED} CREATE SCHEMA s; CREATE TABLE s.t (id int PRIMARY KEY);
+    CREATE TABLE o (id int PRIMARY KEY, u int UNIQUE); INSERT INTO o VALUES (1, 1);
+    CREATE TABLE d (id int PRIMARY KEY, u int UNIQUE DEFERRABLE); INSERT INTO d VALUES (1, 1);
+    CREATE TABLE x (id int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&));
+    CREATE UNLOGGED TABLE unlogged (id int); CREATE TEMP TABLE temporary (id int);`;
+  const LISTED = 'CREATE PUBLICATION p FOR TABLE t, m, o, d, x, TABLES IN SCHEMA s';
+  const transient = (table: string, values: string): string =>
+    `INSERT INTO ${table} VALUES (${values}); DELETE FROM ${table} WHERE id > 2`;
+
+  async function outcome(publication: string, plugin: string, text: string): Promise<string> {
+    const { sql } = await setUp(SCHEMA + publication);
+    if (plugin !== '') await sql(`SELECT pg_create_logical_replication_slot('s', '${plugin}')`);
+    try {
+      await sql(`BEGIN; ${text}; COMMIT`);
+      return 'ok';
+    } catch (error) {
+      return (error as SqlError).sqlState;
+    }
+  }
+
+  it.each([
+    ['INSERT INTO t VALUES (3); DROP TABLE t', '55006'],
+    ['DELETE FROM t; DROP TABLE t', '55006'],
+    ['TRUNCATE t; DROP TABLE t', '55006'],
+    ["UPDATE t SET n = 0; DO 'BEGIN DROP TABLE t; END'", '55006'],
+    ['INSERT INTO s.t VALUES (1); DROP SCHEMA s CASCADE', '55006'],
+    ['INSERT INTO m VALUES (1); DROP TABLE m', '55006'],
+    ['INSERT INTO m VALUES (1); DROP TABLE m1', '55006'],
+    ['INSERT INTO s.t VALUES (1); ALTER TABLE s.t SET UNLOGGED', '55006'],
+    ['INSERT INTO t VALUES (3); TRUNCATE t', '55006'],
+    [`${transient('t', '3')}; DROP TABLE t`, '55006'],
+    [`${transient('t', '3')}; TRUNCATE t`, '55006'],
+    [`${transient('t', '3')}; ALTER TABLE t ADD c int`, '55006'],
+    [`${transient('t', '3')}; ALTER TABLE t DROP CONSTRAINT t_pkey`, '55006'],
+    [`${transient('o', '3, 3')}; ${transient('o', '4, 3')}`, '55006'],
+    [`DELETE FROM o; ${transient('o', '3, 1')}`, '55006'],
+    [transient('d', '3, 3'), '55006'],
+    [transient('x', "3, '[1,2]'"), '55006'],
+    ['INSERT INTO m VALUES (1); ALTER TABLE m DETACH PARTITION m1', 'ok'],
+    ['INSERT INTO s.t VALUES (1); CREATE SCHEMA z; ALTER TABLE s.t SET SCHEMA z', 'ok'],
+    ['DELETE FROM t; ALTER PUBLICATION p DROP TABLE t', 'ok'],
+    ['DELETE FROM t; DROP PUBLICATION p', 'ok'],
+  ])('is refused only if a slot could send them: %s', async (text, withoutPublications) => {
+    expect(await outcome(LISTED, 'pgoutput', text)).toBe('55006');
+    expect(await outcome(LISTED, 'test_decoding', text)).toBe(withoutPublications);
+    expect(await outcome(LISTED, '', text)).toBe('ok');
+    if (!text.includes('PUBLICATION')) expect(await outcome('', 'pgoutput', text)).toBe('ok');
+  });
+
+  it.each([
+    'INSERT INTO o VALUES (3); DROP TABLE t',
+    'DELETE FROM t WHERE id = 9; SELECT FROM t FOR UPDATE; DROP TABLE t',
+    'SAVEPOINT a; INSERT INTO t VALUES (3); ROLLBACK TO a; DROP TABLE t',
+    'SAVEPOINT a; TRUNCATE t; ROLLBACK TO a; DROP TABLE t',
+    'CREATE TABLE s.u AS TABLE t; TRUNCATE s.u; INSERT INTO s.u TABLE t; DROP TABLE s.u',
+    'INSERT INTO unlogged VALUES (1); INSERT INTO temporary VALUES (1); DROP TABLE unlogged, temporary',
+    'ALTER TABLE s.t SET UNLOGGED; INSERT INTO s.t VALUES (1); DROP TABLE s.t',
+    'INSERT INTO m VALUES (1); ALTER TABLE m DETACH PARTITION m2; ALTER PUBLICATION p DROP TABLE t',
+    'INSERT INTO s.t VALUES (1); ALTER SCHEMA s RENAME TO z; ALTER PUBLICATION p RENAME TO q',
+    'UPDATE t SET n = 0; DELETE FROM t WHERE id = 1; ALTER TABLE t ADD c int; TRUNCATE t',
+    'INSERT INTO t VALUES (3); ALTER TABLE t DROP CONSTRAINT t_pkey, DROP n',
+    'UPDATE d SET u = 2; DELETE FROM d; UPDATE o SET u = 2; DELETE FROM o',
+  ])('is not one that loses nothing: %s', async (text) => {
+    for (const plugin of ['pgoutput', 'test_decoding'])
+      expect(await outcome(LISTED, plugin, text)).toBe('ok');
+  });
+
+  it('includes a detach only if the partition was sent as its parent', async () => {
+    const text = 'INSERT INTO m VALUES (1); ALTER TABLE m DETACH PARTITION m1';
+    const viaRoot = 'CREATE PUBLICATION p FOR ALL TABLES WITH (publish_via_partition_root)';
+    expect(await outcome(ALL, 'pgoutput', text)).toBe('ok');
+    expect(await outcome(viaRoot, 'pgoutput', text)).toBe('55006');
   });
 });
 
