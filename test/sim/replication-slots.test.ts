@@ -416,3 +416,24 @@ it('does not commit the drop of a changed table after a slot has been created', 
   expect(await sql('INSERT INTO t VALUES (1); DROP PUBLICATION p')).toBe('55006');
   expect(await sql('INSERT INTO t VALUES (1); TRUNCATE t')).toBe('55006');
 });
+
+it('commits a transient row in one phase without a slot, and still sends it to a new slot', async () => {
+  const at = await Setting.start(1);
+  const { world } = at;
+  const writer = await world.settle(at.connect(1));
+  const admin = await world.settle(at.connect(2));
+  await at.all(admin, ['CREATE TABLE t (id int PRIMARY KEY)', 'ALTER TABLE t SPLIT AT VALUES (0)']);
+  const transient = 'BEGIN; INSERT INTO t VALUES (1); DELETE FROM t WHERE id = 1';
+  for (let i = 0; i < 40; i++) {
+    await at.all(writer, [transient, 'COMMIT']);
+    await world.run(200);
+  }
+  const counters = await at.counted(1, () => writer.run(`${transient}; COMMIT`));
+  expect(counters).toMatchObject({ txnsOnePhase: 1, txnsTwoPhase: 0 });
+
+  await at.all(writer, [transient]);
+  await at.all(admin, [CREATE]);
+  expect(await at.all(writer, ['COMMIT'])).toEqual(['COMMIT']);
+  const changes = "SELECT count(*) FROM pg_logical_slot_get_changes('s', NULL, NULL)";
+  expect(await at.all(admin, [changes])).toEqual(['SELECT 1 4']);
+});

@@ -4,7 +4,13 @@
  */
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
-import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
+import {
+  encodeId,
+  RECOVERY_KEY,
+  ROW_END,
+  SYSTEM_SPAN,
+  tablePrefix,
+} from '../../../base/kv/keyspace.ts';
 import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { protectionIn, releaseIn } from '../../../base/kv/protection-rows.ts';
 import { slotProtectionOwner, type Protection } from '../../../base/kv/protections.ts';
@@ -22,6 +28,13 @@ const SLOTS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}replication-slots/` as Key);
  * slots would also conflict with the progress of every consumer.
  */
 export const NEWEST_SLOT_KEY = `${SYSTEM_SPAN.start}newest-replication-slot${ROW_END}` as Key;
+/** The OID of `pg_replication_origin` in PostgreSQL, which no stored table has. */
+const MARKER_TABLE_ID = 6000;
+/**
+ * Every creation of a slot also deletes this key, which is never stored. It lies in the span of a table, so a read lease
+ * (TXN-38) can validate it in place of its range's vote. The system span has no read leases.
+ */
+export const NEW_SLOT_MARKER = `${tablePrefix(MARKER_TABLE_ID)}${encodeId(1)}${ROW_END}` as Key;
 
 /** The properties of a slot that never change. */
 export interface SlotDefinition {

@@ -13,6 +13,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { slotInUse, slotLost, undefinedSlot } from './slot-errors.ts';
 import type { Slot, SlotDefinition, SlotLoss, SlotProgress } from './slot-rows.ts';
 import {
+  NEW_SLOT_MARKER,
   NEWEST_SLOT_KEY,
   currentRecovery,
   deleteSlot,
@@ -79,6 +80,7 @@ export class SlotStore {
         snapshotUntilTs: hasSnapshot ? await snapshotLease(txn) : undefined,
       });
       await txn.put(NEWEST_SLOT_KEY, Buffer.from(id), undefined);
+      await txn.delete(NEW_SLOT_MARKER, undefined);
       await protectIn(txn, slotProtectionOwner(name), from?.after);
     });
     return this.#run((txn) => requireUsable(txn, definition));

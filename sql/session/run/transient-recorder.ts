@@ -16,7 +16,7 @@ import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 import type { IndexDescriptor } from '../../catalog/descriptors.ts';
 import { isPublishable } from '../../catalog/publications.ts';
 import { MESSAGE_BYTES_MAX } from '../../catalog/replication/message-rows.ts';
-import { NEWEST_SLOT_KEY } from '../../catalog/replication/slot-rows.ts';
+import { NEW_SLOT_MARKER, NEWEST_SLOT_KEY } from '../../catalog/replication/slot-rows.ts';
 import { SlotStore } from '../../catalog/replication/slot-store.ts';
 import {
   columnIdsOf,
@@ -89,16 +89,22 @@ export class TransientRecorder implements TransientRows {
     for (const each of uniqueKeys) yield* wait(txn.delete(keys.marker(each), undefined));
   }
 
-  /** If the answer is no, a slot that is created after the snapshot conflicts with the transaction. */
+  /**
+   * If the answer is no, a slot that is created after the snapshot conflicts with the transaction. Release 8 does not
+   * write the marker, but only a transaction that began before the upgrade was finalized can overlap with it.
+   */
   *#hasSlots(txn: SessionTxn): Steps<boolean> {
     const last = this.#lastCheck;
     if (last?.txnId === txn.txnId && (last.hasSlots || last.ts === txn.snapshotTs)) {
       // A restart of the statement may have dropped the read.
-      if (!last.hasSlots) txn.dependOn(pointSpan(NEWEST_SLOT_KEY));
+      if (!last.hasSlots) txn.dependOn(pointSpan(NEW_SLOT_MARKER));
       return last.hasSlots;
     }
     const { shared, signal } = this.#ctx;
+    const { readCount } = txn;
     const hadSlots = (yield* wait(txn.get(NEWEST_SLOT_KEY, undefined))) !== undefined;
+    txn.forgetReads({ readCount }, pointSpan(NEWEST_SLOT_KEY));
+    txn.dependOn(pointSpan(NEW_SLOT_MARKER));
     const slots = hadSlots ? yield* wait(new SlotStore(shared.kv, signal).definitions()) : [];
     const hasSlots = slots.some(({ database }) => database === shared.catalogCache.database);
     this.#lastCheck = { txnId: txn.txnId, ts: txn.snapshotTs, hasSlots };
