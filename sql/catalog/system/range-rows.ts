@@ -3,8 +3,9 @@ import type { TypeDescriptor } from '../descriptors.ts';
 import { MULTIRANGES } from '../../types/type-registry.ts';
 import { boundTypeOf, subtypeOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { C_ORDER, isCollatable } from '../../types/text/collation.ts';
 import type { SystemRow } from './system-row.ts';
-import { collationOf, operatorClassOf } from './type-facts.ts';
+import { operatorClassOf } from './type-facts.ts';
 import { typeOf } from '../descriptors.ts';
 
 export function builtInRangeRows(): Iterable<SystemRow> {
@@ -28,7 +29,8 @@ function rangeRow(multirange: SqlType): SystemRow {
     rngtypid: subtypeOf(multirange).oid,
     rngsubtype: bound.oid,
     rngmultitypid: multirange.oid,
-    rngcollation: collationOf(bound),
+    // Bounds compare by code point. With this collation, a dump loads into a database with any locale.
+    rngcollation: isCollatable(bound) ? C_ORDER.oid : 0,
     rngsubopc: operatorClassOf(bound),
   };
 }

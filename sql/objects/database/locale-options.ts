@@ -17,6 +17,7 @@ import type { DatabaseOptions } from './options.ts';
 import { defaultCollationOf, INITIAL_LOCALE } from '../../catalog/roles/database-locale.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { followsLocale } from '../type/range-types.ts';
 
 export function* localeOfCopy(
   editor: SchemaEditor,
@@ -43,12 +44,12 @@ export function* alteredLocale(
   if (yield* fitsContents(editor, database, locale)) return locale;
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
-    `cannot change the locale of database "${database.name}" because it has tables or domains`,
+    `cannot change the locale of database "${database.name}" because it has tables, domains or range types over text`,
     { hint: 'Create a database with that locale, and load a dump into it.' },
   );
 }
 
-/** Tables and the checks of domains keep a copy of the default collation. */
+/** Tables and the checks of domains keep a copy of the default collation. Ranges sort by code point. */
 function* fitsContents(
   editor: SchemaEditor,
   database: Database,
@@ -59,7 +60,9 @@ function* fitsContents(
   return !all.some((each) =>
     each.kind === 'table'
       ? !isScriptMember(each)
-      : each.kind === 'type' && each.domain !== undefined,
+      : each.kind === 'type' &&
+        (each.domain !== undefined ||
+          (each.ranges !== undefined && followsLocale(each.ranges.subtype))),
   );
 }
 

@@ -12,8 +12,9 @@ import type { RangeOption } from '../../parser/ast/ast-types.ts';
 import type { TypeName } from '../../parser/ast/ast.ts';
 import { userTypesIn } from '../../types/user-types.ts';
 import type { RangeDefinition } from '../../types/user-types.ts';
-import { categoryOf, displayName } from '../../types/type-registry.ts';
-import { withModifier } from '../../types/sql-type.ts';
+import { displayName } from '../../types/type-registry.ts';
+import { isCollatable, orderName } from '../../types/text/collation.ts';
+import { withModifier, type SqlType } from '../../types/sql-type.ts';
 import { truncateName } from '../../types/modules/strings.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { isComparable } from '../../types/compare.ts';
@@ -46,12 +47,19 @@ export function* defineRange(
     throw noOperatorClass('btree', subtype, undefined).with({ hint });
   }
   const collation = given.get('collation')?.name;
-  if (collation !== undefined && categoryOf(subtype) !== 'S') {
+  if (collation !== undefined && !isCollatable(subtype)) {
     const message = 'range collation specified but subtype does not support collation';
     throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
   }
   if (collation !== undefined && !['C', 'POSIX', 'default'].includes(collation)) {
     throw notSupported('range types with an ICU collation are not supported');
+  }
+  const usesDefault = collation === undefined ? followsLocale(subtype) : collation === 'default';
+  if (usesDefault && orderName(yield* editor.defaultCollation()) !== '') {
+    throw notSupported(
+      "range types that sort by the database's locale are not supported",
+      'Add the option collation = "C" to compare the bounds by code point.',
+    );
   }
   const multirange = given.get('multirange_type_name');
   if ((multirange?.schema ?? schema) !== schema) {
@@ -70,6 +78,11 @@ export function* defineRange(
       name: multirange?.name ?? truncateName(derived),
     },
   };
+}
+
+/** Whether the values sort by the database's locale, unless a collation is given. */
+export function followsLocale(subtype: SqlType): boolean {
+  return isCollatable(subtype) && (subtype.element ?? subtype).name !== 'name';
 }
 
 function optionsByName(options: readonly RangeOption[]): ReadonlyMap<string, TypeName> {
