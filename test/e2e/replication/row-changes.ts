@@ -107,9 +107,11 @@ export function testRowChanges(shared: () => Servers, versions: readonly Postgre
 
       await link.commit('TRUNCATE orders');
       await link.expectEqual('seats', 'orders');
-      await link.commit(
-        `INSERT INTO seats VALUES (8, 8, 'gone'); TRUNCATE seats RESTART IDENTITY CASCADE; ${fill}`,
-      );
+      const change =
+        direction.from === 'quorate'
+          ? "UPDATE seats SET guest = 'gone' WHERE id = 4"
+          : "INSERT INTO seats VALUES (8, 8, 'gone')";
+      await link.commit(`${change}; TRUNCATE seats RESTART IDENTITY CASCADE; ${fill}`);
       await link.expectEqual('seats', 'orders');
       expect(await link.subscriber.value('SELECT sum(doubled) FROM orders')).toBe('42');
       await link.drop();
