@@ -7,7 +7,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import { relationPrivileges } from '../catalog/roles/relation-privileges.ts';
 import { ownedObject, privilegesOfRole, roleWithOid } from '../catalog/roles/role-privileges.ts';
-import { ROLES_ID, type RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, ROLES_ID, type RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { isSubjectToPolicies } from '../catalog/tables/row-security.ts';
 import { COORD } from '../coord/coord-schema.ts';
@@ -33,14 +33,14 @@ export class KeyCatalogVersion {
   readonly cache: CatalogCache;
   readonly generation: number;
   readonly tables: KeyTables;
-  readonly #roles: RolesDescriptor;
+  readonly roles: RolesDescriptor;
   readonly #users = new Map<number, KeyRole>();
 
   constructor(cache: CatalogCache, generation: number, tables: KeyTables, roles: RolesDescriptor) {
     this.cache = cache;
     this.generation = generation;
     this.tables = tables;
-    this.#roles = roles;
+    this.roles = roles;
   }
 
   roleOf(oid: number): KeyRole {
@@ -53,12 +53,12 @@ export class KeyCatalogVersion {
   }
 
   #describe(oid: number): KeyRole {
-    if (roleWithOid(this.#roles, oid)?.canLogin !== true) return { oid, privileges: undefined };
-    return { oid, privileges: privilegesOnKeys(this.#roles, this.tables.keys.table, oid) };
+    if (roleWithOid(this.roles, oid)?.canLogin !== true) return { oid, privileges: undefined };
+    return { oid, privileges: privilegesOnKeys(this.roles, this.tables.keys.table, oid) };
   }
 
   isSuperuser(oid: number): boolean {
-    return roleWithOid(this.#roles, oid)?.isSuperuser === true;
+    return roleWithOid(this.roles, oid)?.isSuperuser === true;
   }
 }
 
@@ -128,6 +128,21 @@ export class KeyCatalog {
       const privileges = then && privilegesOnKeys(rolesIn(roles, cache.database), then, oid);
       return privileges?.includes('r') === true;
     });
+  }
+
+  /** ACCESS-1: returns false if the role may have been unable to read the keys at some time from `first` to `last`. */
+  couldReadSince(first: KeyCatalogVersion, last: KeyCatalogVersion, oid: number): boolean {
+    if (oid === BOOTSTRAP) return true;
+    const { table } = last.tables.keys;
+    if (table.version !== first.tables.keys.table.version) return false;
+    const seen = this.#shared.nodeRoles.versionsSince(first.roles) ?? [];
+    const hasGap = (seen.at(-1)?.version ?? Infinity) - first.roles.version >= seen.length;
+    return (
+      !hasGap &&
+      seen.every((roles) =>
+        privilegesOnKeys(rolesIn(roles, last.cache.database), table, oid)?.includes('r'),
+      )
+    );
   }
 
   /** Must be called after a `SchemaMismatch`. */

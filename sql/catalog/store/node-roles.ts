@@ -71,7 +71,7 @@ export class NodeRoles {
 
   /** Returns the versions that were `newest` from `first` on, or undefined if there were too many. */
   versionsSince(first: RolesDescriptor): readonly RolesDescriptor[] | undefined {
-    const at = this.#recent.indexOf(first);
+    const at = this.#recent.findIndex(({ version }) => version === first.version);
     return at < 0 ? undefined : this.#recent.slice(at);
   }
 

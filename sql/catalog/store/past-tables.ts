@@ -1,6 +1,7 @@
 /** Finds the version of a table at an earlier time, for the privilege checks of etcd's API (ACCESS-2). */
 import { must } from '../../../base/assert.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../descriptors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
@@ -26,9 +27,17 @@ export async function tableAt(
   ts: Timestamp,
   signal: AbortSignal,
 ): Promise<TableDescriptor | undefined> {
-  // The catalog's history may be shorter than the table's, so the newest version is tried first.
-  if (!WRITTEN_AT.has(table)) await read(source, table, undefined, signal);
-  return isKnownCurrentAt(table, ts) ? table : read(source, table, ts, signal);
+  if (isKnownCurrentAt(table, ts)) return table;
+  try {
+    // Unlike a read of the present, this may succeed without a quorum.
+    return await read(source, table, ts, signal);
+  } catch (error) {
+    // The catalog's history may be shorter than the table's.
+    if (!(error instanceof KvError) || error.code !== 'too_old') throw error;
+    if (!WRITTEN_AT.has(table)) await read(source, table, undefined, signal);
+    if (isKnownCurrentAt(table, ts)) return table;
+    throw error;
+  }
 }
 
 async function read(

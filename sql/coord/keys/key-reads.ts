@@ -86,12 +86,6 @@ export class KeyReads {
     }));
   }
 
-  range(request: RangeRequest, caller: KeyCaller): Promise<RangeResponse> {
-    return request.serializable
-      ? this.#serializableRange(request, caller)
-      : this.#linearizableRange(request, caller);
-  }
-
   /** Reads a range, and also returns the timestamp of the snapshot. */
   async rangeAt(
     request: RangeRequest,
@@ -155,7 +149,8 @@ export class KeyReads {
     }
   }
 
-  #linearizableRange(request: RangeRequest, caller: KeyCaller): Promise<RangeResponse> {
+  /** A linearizable read. */
+  range(request: RangeRequest, caller: KeyCaller): Promise<RangeResponse> {
     if (request.rangeEnd.length > 0 || request.revision > 0)
       return this.rangeAt(request, caller).then(([response]) => response);
     const { tables } = this;
@@ -167,13 +162,22 @@ export class KeyReads {
     });
   }
 
-  /** The local replica is about a second behind, which surprises clients. So it is used only without a quorum. */
-  async #serializableRange(request: RangeRequest, caller: KeyCaller): Promise<RangeResponse> {
+  /**
+   * The local replica is about a second behind, which surprises clients. So it is used only without a quorum.
+   * `checkPast` must fail if the caller may not read the keys as of the replica's time.
+   */
+  async serializableRange(
+    request: RangeRequest,
+    caller: KeyCaller,
+    checkPast: (ts: Timestamp) => Promise<void>,
+  ): Promise<RangeResponse> {
     try {
-      if (this.hasQuorum) return await this.#linearizableRange(request, caller);
+      if (this.hasQuorum) return await this.range(request, caller);
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
     }
-    return (await this.rangeAt(request, caller, this.#ports.kv.closedTime()))[0];
+    const ts = this.#ports.kv.closedTime();
+    await checkPast(ts);
+    return (await this.rangeAt(request, caller, ts))[0];
   }
 }

@@ -5,7 +5,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
-import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { ChangedRights, KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { Compacted, KeyError } from './key-errors.ts';
@@ -165,7 +165,8 @@ export class KeyWrites {
         return yield* work(view);
       } catch (error) {
         const mayRetry = error instanceof KvError && error.retry !== 'never';
-        if (!mayRetry || error instanceof SchemaMismatch || tries === TRIES_MAX) throw error;
+        const isOutdated = error instanceof SchemaMismatch || error instanceof ChangedRights;
+        if (!mayRetry || isOutdated || tries === TRIES_MAX) throw error;
       } finally {
         view.txn.rollback();
       }

@@ -3,6 +3,7 @@
  * with the lease id in hexadecimal. The key with the lowest create revision wins.
  */
 import type { KeyChange } from '../../../../sql/coord/keys/key-feed.ts';
+import { Compacted } from '../../../../sql/coord/keys/key-errors.ts';
 import { isTooOld } from '../../../../sql/coord/keys/key-history.ts';
 import type {
   Compare,
@@ -184,7 +185,7 @@ export class Candidates {
       while (!signal.aborted) if (!(await this.#visitNext(subscription, visit))) return;
     } catch (error) {
       const isClosed = error instanceof KvError && error.code === 'cancelled';
-      if (!isClosed && !isTooOld(error)) throw error;
+      if (!isClosed && !isTooOld(error) && !(error instanceof Compacted)) throw error;
     } finally {
       signal.removeEventListener('abort', close);
       close();
@@ -198,6 +199,10 @@ export class Candidates {
     // A part of a large revision could show that the winner has left, but not that the caller has too.
     if (changes.some((change) => change.ts > resolved)) return false;
     await this.#host.recheck(this.#caller, 'r');
+    for (const { ts } of changes) {
+      const checking = this.#host.requireChangeRead(this.#caller, ts);
+      if (checking !== undefined) await checking;
+    }
     return visit(changes);
   }
 }

@@ -15,6 +15,7 @@ import {
 } from '../../../../sql/coord/keys/request-checks.ts';
 import type { KeyTxn } from '../../../../sql/coord/keys/txn-evaluator.ts';
 import { must } from '../../../../base/assert.ts';
+import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { run } from '../../../../base/steps.ts';
 import type { Headed } from '../etcd-api.ts';
 import { translated } from './service-errors.ts';
@@ -35,10 +36,23 @@ export class KvService {
   range(request: RangeRequest, caller: Caller): Promise<RangeResponse> {
     return this.#host.call(caller, 'r', ({ reads }) => {
       requireKey(request);
-      if (request.revision <= 0) return reads.range(request, caller);
+      if (request.revision <= 0) return this.#read(request, reads, caller);
       return this.#requirePastReads([request], reads, caller).then(() =>
-        reads.range(request, caller),
+        this.#read(request, reads, caller),
       );
+    });
+  }
+
+  #read(request: RangeRequest, reads: KeyReads, caller: Caller): Promise<RangeResponse> {
+    if (!request.serializable) return reads.range(request, caller);
+    return reads.serializableRange(request, caller, async (ts) => {
+      try {
+        await this.#host.requirePastRead(caller, ts);
+      } catch (error) {
+        if (!(error instanceof Compacted)) throw error;
+        const message = "the node has no quorum, and its data is older than the role's privileges";
+        throw new KvError('unavailable', message);
+      }
     });
   }
 
@@ -76,14 +90,16 @@ export class KvService {
     reads: KeyReads,
     caller: Caller,
   ): Promise<void> {
-    for (const revision of new Set(ranges.map((range) => range.revision))) {
-      if (revision <= 0) continue;
+    const past = ranges.filter(({ revision }) => revision > 0);
+    // A read of the past checks no schema fence, so a read of the present must reveal a missed REVOKE on the table.
+    const present = { ...must(past[0]), rangeEnd: new Uint8Array(), revision: 0, countOnly: true };
+    const { header } = await this.#read(present, reads, caller);
+    for (const revision of new Set(past.map((range) => range.revision))) {
       try {
         await this.#host.requirePastRead(caller, reads.history.timestampOf(revision));
       } catch (error) {
         // The newest revision is the present, however long ago it was written.
-        if (!(error instanceof Compacted) || revision < (await reads.position()).revision)
-          throw error;
+        if (!(error instanceof Compacted) || revision < header.revision) throw error;
       }
     }
   }

@@ -18,7 +18,7 @@ import type {
   KeyRole,
 } from '../../../../sql/coord-extension/key-catalog.ts';
 import type { Env, Timer } from '../../../../base/env/env.ts';
-import { KvError, SchemaMismatch } from '../../../../base/kv/kv-errors.ts';
+import { ChangedRights, KvError, SchemaMismatch } from '../../../../base/kv/kv-errors.ts';
 import type { SharedFeed } from '../../../../base/kv/shared-feed/shared-feed.ts';
 import { isPromise, thenMaybe, type MaybePromise } from '../../../../base/maybe-promise.ts';
 import type { EtcdCall } from '../etcd-api.ts';
@@ -32,7 +32,7 @@ import { isTooOld } from '../../../../sql/coord/keys/key-history.ts';
 /** How often the node notices a change of the extension or of privileges, while no call or event makes it look. */
 const TICK_MS = 1000;
 const HISTORY_INTERVAL_MS = 180_000;
-const SCHEMA_TRIES_MAX = 5;
+const CATALOG_TRIES_MAX = 5;
 
 export interface KeyStore {
   /** The OID of the database. */
@@ -109,7 +109,8 @@ export class StoreHost {
 
   /**
    * Runs `work` if the caller has all `privileges`, which are ACL letters. It runs again after a schema change, and
-   * after it has waited for memory. The result is withheld if the replies have revealed a revocation (ACCESS-1).
+   * after it has waited for memory. The result is withheld if the replies have revealed a revocation (ACCESS-1). If
+   * `privileges` has `r`, the work must not write, because it may then run again.
    */
   call<T>(
     caller: Caller,
@@ -119,7 +120,9 @@ export class StoreHost {
     return this.#retrying(caller.memory, ({ store, version }) => {
       const { verifiedTs } = this.#ports.catalog;
       return thenMaybe(work(store, admit(version, caller, privileges)), (result) => {
-        return this.#checkSince(verifiedTs, caller, privileges)?.then(() => result) ?? result;
+        return (
+          this.#checkSince(version, verifiedTs, caller, privileges)?.then(() => result) ?? result
+        );
       });
     });
   }
@@ -134,7 +137,7 @@ export class StoreHost {
       admit(version, caller, privileges);
       const { verifiedTs } = this.#ports.catalog;
       const check = (): Promise<void> | undefined =>
-        this.#checkSince(verifiedTs, caller, privileges);
+        this.#checkSince(version, verifiedTs, caller, privileges);
       return work(store, { verifiedTs, afterGather: check, afterRead: check });
     });
   }
@@ -150,17 +153,25 @@ export class StoreHost {
   }
 
   #checkSince(
+    first: KeyCatalogVersion,
     verifiedTs: Timestamp,
     caller: Caller,
     privileges: string,
   ): Promise<void> | undefined {
     if (this.#ports.catalog.kv.revocations.mark <= verifiedTs) return undefined;
-    return this.#checkAgain(caller, privileges);
+    return this.#checkAgain(first, caller, privileges);
   }
 
-  async #checkAgain(caller: Caller, privileges: string): Promise<void> {
-    await this.recheck(caller, privileges);
+  async #checkAgain(first: KeyCatalogVersion, caller: Caller, privileges: string): Promise<void> {
+    const { version } = await this.#open();
+    admit(version, caller, privileges);
     await caller.confirmLogin?.();
+    // The snapshot may lie between a REVOKE and a new GRANT.
+    if (
+      privileges.includes('r') &&
+      !this.#ports.catalog.couldReadSince(first, version, caller.roleOid)
+    )
+      throw new ChangedRights();
   }
 
   /** Like `call`, for the node's own work. That needs no role, because any role can lose its privileges. */
@@ -187,6 +198,12 @@ export class StoreHost {
     });
   }
 
+  /** Like `requirePastRead`, for a change, which shows the keys both before and after its commit at `ts`. */
+  requireChangeRead(caller: Caller, ts: Timestamp): MaybePromise<void> {
+    const before = this.requirePastRead(caller, (ts - 1) as Timestamp);
+    return thenMaybe(before, () => this.requirePastRead(caller, ts));
+  }
+
   async #retrying<T>(
     memory: Caller['memory'],
     work: (opened: Opened) => MaybePromise<T>,
@@ -197,10 +214,10 @@ export class StoreHost {
         return await work(isPromise(opening) ? await opening : opening);
       } catch (error) {
         if (isOverloaded(error) && (await memory?.wait()) === true) continue;
-        if (!(error instanceof SchemaMismatch) || tries++ === SCHEMA_TRIES_MAX)
-          throw translated(error);
+        const isOutdated = error instanceof SchemaMismatch || error instanceof ChangedRights;
+        if (!isOutdated || tries++ === CATALOG_TRIES_MAX) throw translated(error);
         memory?.clear();
-        this.#ports.catalog.forget(error.tableId);
+        if (error instanceof SchemaMismatch) this.#ports.catalog.forget(error.tableId);
       }
     }
   }

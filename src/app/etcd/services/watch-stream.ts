@@ -138,8 +138,7 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
   }
 
   checkPast(ts: Timestamp): MaybePromise<void> {
-    const before = this.#host.requirePastRead(this.#caller, (ts - 1) as Timestamp);
-    return thenMaybe(before, () => this.#host.requirePastRead(this.#caller, ts));
+    return this.#host.requireChangeRead(this.#caller, ts);
   }
 
   send(response: WatchResponse): void {

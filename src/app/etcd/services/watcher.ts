@@ -38,7 +38,10 @@ export interface WatcherOutput {
   blocker(ts: Timestamp): Promise<void> | undefined;
   /** Fails if the client may no longer read `store`. */
   recheck(store: KeyStore): MaybePromise<void>;
-  /** Fails unless the client could read the keys both before and after the commit at `ts`. */
+  /**
+   * Fails unless the client could read the keys both before and after the commit at `ts`. If it returns no promise, the
+   * answer is valid for later commits too.
+   */
   checkPast(ts: Timestamp): MaybePromise<void>;
   send(response: WatchResponse): void;
   onAdvance(watcher: Watcher): void;
@@ -271,11 +274,12 @@ export class Watcher {
 
   /** Sends the next revision, and later ones that fit. Returns false if there is no memory for that now. */
   #sendNext(changes: readonly KeyChange[]): boolean {
-    const { limit } = this.#output;
     const from = this.#at;
     let end = from;
     let bytes = 0;
     let ts = must(changes[from]).ts;
+    // ACCESS-2: if the privileges have changed since this revision, the next one needs its own check.
+    const limit = ts === this.#checkedTs ? ts : this.#output.limit;
     for (; end < changes.length; end++) {
       const change = must(changes[end]);
       if (change.ts !== ts && (bytes + change.bytes > RESPONSE_BYTES.value || change.ts > limit))
