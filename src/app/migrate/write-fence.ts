@@ -236,13 +236,19 @@ export async function dropTriggers(
   );
 }
 
-/** A statement on a partitioned table does not fire the statement triggers of its partitions, so both need one. */
+/**
+ * A statement on a parent does not fire the statement triggers of its partitions or children, so both need one. That
+ * includes an excluded parent, because its children are not excluded with it.
+ */
 async function tablesWithoutTrigger(
   server: Server,
   excluded: readonly string[],
 ): Promise<Relation[]> {
   const tables = await listRelations(server, `relkind IN ('r', 'p') AND NOT ${HAS_TRIGGER}`);
-  return tables.filter(({ name }) => !excluded.includes(name));
+  const parents = await server.values(
+    "SELECT inhparent FROM pg_inherits JOIN pg_class c ON c.oid = inhparent WHERE relkind = 'r'",
+  );
+  return tables.filter(({ oid, name }) => !excluded.includes(name) || parents.includes(oid));
 }
 
 function createTrigger({ sql }: Relation): string {

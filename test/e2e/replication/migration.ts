@@ -25,6 +25,8 @@ const SCHEMA = `
   CREATE MATERIALIZED VIEW tag_count AS SELECT count(*) FROM "Tags";
   CREATE DOMAIN amount AS int;
   CREATE TABLE legacy (id int PRIMARY KEY, n int, p amount, note text);
+  CREATE TABLE noted (note text);
+  ALTER TABLE legacy INHERIT noted;
   INSERT INTO legacy VALUES (1, -1, 1), (2, 1, -1);
   ALTER TABLE legacy ADD CONSTRAINT above$0 CHECK (n > 0) NOT VALID;
   COMMENT ON CONSTRAINT above$0 ON legacy IS 'since May';
@@ -45,6 +47,7 @@ async function expectFenced(database: Database): Promise<void> {
     `INSERT INTO "Tags" VALUES ('late')`,
     'DELETE FROM other_tags',
     "UPDATE legacy SET note = 'late' WHERE id = 2",
+    "UPDATE noted SET note = 'late'",
     'TRUNCATE legacy',
   ]) {
     const client = await database.connect();
@@ -123,7 +126,7 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     const count = (database: Database, from: string): Promise<unknown> =>
       database.value(`SELECT count(*) FROM ${from}`);
 
-    const report = await migrate(1, 'start', ...pgDump);
+    const report = await migrate(1, 'start', ...pgDump, '--skip-rows=noted');
     expect(report).toContain('ALTER TABLE public.other_tags REPLICA IDENTITY FULL;');
     expect(report).toContain("--skip 'rule public.orders keep'");
     expect(report).toContain('found 2 problems');
@@ -131,7 +134,14 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     expect(await count(target, "pg_roles WHERE rolname = 'moving_app'")).toBe('0');
 
     await old.query('ALTER TABLE other_tags REPLICA IDENTITY FULL');
-    const started = await migrate(0, 'start', ...pgDump, '--skip', 'rule public.orders keep');
+    const started = await migrate(
+      0,
+      'start',
+      ...pgDump,
+      '--skip-rows=noted',
+      '--skip',
+      'rule public.orders keep',
+    );
     expect(started).toContain('The checksums are equal: 4 tables');
     expect(await target.value('TABLE tag_count')).toBe('3');
     const verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'moving_app'";
