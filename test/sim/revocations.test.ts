@@ -327,6 +327,38 @@ describe('a node that has missed a revocation', () => {
     await stage.world.run(3000);
     expect((await watcher.query('SELECT')).at(-1)).toBe(answer);
   });
+
+  it('ends an unconfirmed login that only shows the status', async () => {
+    const stage = await start(3, 'CREATE ROLE ann LOGIN SUPERUSER');
+    stage.at.cutOff([3]);
+    await stage.sql(1, 'ALTER ROLE ann NOLOGIN');
+    const ann = new ReplicationConsumer(stage.world, must(stage.cluster.at(3).node));
+    expect(await ann.login({ user: 'ann', replication: 'false' })).toEqual([]);
+    stage.cluster.net.heal();
+    await stage.world.run(3000);
+    expect((await ann.query('SHOW NODES')).at(-1)).toBe('57P01');
+  });
+
+  it('omits the range boundaries without a majority, if its roles are outdated', async () => {
+    const stage = await start(3, MEMBERSHIP);
+    const admin = await stage.connect(3);
+    stage.at.cutOff([3]);
+    await stage.world.run(8000);
+    const ranges = 'SHOW RANGES';
+    const shown = await admin.run(ranges);
+    const stale = vi.spyOn(NodeRoles.prototype, 'isStale', 'get').mockReturnValue(true);
+    const hidden = await admin.run(ranges).finally(() => stale.mockRestore());
+    expect([shown.includes('<max>'), hidden.includes('<max>')]).toEqual([true, false]);
+    expect(hidden).toContain('1,2,3');
+  });
+
+  it('shows a former owner no newer range boundary', async () => {
+    const stage = await start(3, MEMBERSHIP, 'ALTER TABLE t OWNER TO hr');
+    const show = 'SHOW RANGES FROM TABLE t';
+    const bob = await stage.connect(3, AS_BOB, show);
+    await runUnnoticed(stage, REVOKE, 'ALTER TABLE t SPLIT AT VALUES (777)');
+    expect(await stage.finish(bob.send(show))).toBe(DENIED);
+  });
 });
 
 async function etcdUser(at: EtcdSetting): Promise<EtcdCall> {

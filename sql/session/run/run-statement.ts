@@ -30,7 +30,7 @@
  *
  * The functions are generators (base/steps.ts), so a statement that never has to wait creates no promise.
  */
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { requireCurrentLogin } from '../state/unconfirmed-login.ts';
 import { LookAhead } from './look-ahead.ts';
 import { upcomingExecutions, upcomingInMessage } from './upcoming-statements.ts';
 import { must } from '../../../base/assert.ts';
@@ -459,8 +459,11 @@ export class StatementLifecycle {
 
 /** ACCESS-1: brings the node's roles up to date, as far as the statement needs that. */
 function updateRoles(ctx: SessionState, { roles }: StatementTraits): MaybePromise<void> {
+  if (ctx.unconfirmedRoles !== undefined) {
+    if (roles !== 'cached') return confirmLogin(ctx);
+    requireCurrentLogin(ctx);
+  }
   if (roles === 'cached') return undefined;
-  if (ctx.unconfirmedRoles !== undefined) return confirmLogin(ctx);
   const { shared, signal } = ctx;
   return roles === 'confirmed'
     ? shared.nodeRoles.confirm(signal)
@@ -469,20 +472,9 @@ function updateRoles(ctx: SessionState, { roles }: StatementTraits): MaybePromis
 
 /** Ends a session whose login has relied on outdated roles. */
 async function confirmLogin(ctx: SessionState): Promise<void> {
-  const { nodeRoles } = ctx.shared;
-  await nodeRoles.confirm(ctx.signal);
-  if (nodeRoles.newest.version === ctx.unconfirmedRoles) {
-    ctx.unconfirmedRoles = undefined;
-    return;
-  }
-  const message = 'terminating connection because the roles have changed since its login';
-  const error = new SqlError(SQLSTATE.ADMIN_SHUTDOWN, message, {
-    severity: 'FATAL',
-    detail: 'The node had no majority at the login.',
-    hint: 'Connect again.',
-  });
-  ctx.options.onFatal(error);
-  throw error;
+  await ctx.shared.nodeRoles.confirm(ctx.signal);
+  requireCurrentLogin(ctx);
+  ctx.unconfirmedRoles = undefined;
 }
 
 /** The errors of data, constraints, names and routines. */

@@ -89,6 +89,8 @@ export interface NestedSession {
 export interface SessionContext {
   readonly shared: SharedState;
   readonly options: SessionOptions;
+  /** As in `options`, until a majority has confirmed that version. */
+  readonly unconfirmedRoles: number | undefined;
   readonly settings: Settings;
   readonly time: MessageTime;
   readonly keptMemory: SessionMemory;
@@ -266,6 +268,7 @@ type Unobservable =
 type Stateless =
   | 'shared'
   | 'options'
+  | 'unconfirmedRoles'
   | 'allocatorOf'
   | 'beginBlock'
   | 'ensureBlock'

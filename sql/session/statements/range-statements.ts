@@ -26,17 +26,13 @@ import { INT4, INT8, TEXT } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
-import type {
-  SessionContext,
-  CatalogContext,
-  PrivilegeContext,
-  SessionWith,
-} from '../state/session-context.ts';
+import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
 import type { AlterTable, ShowRanges } from '../../parser/ast/ast-schema.ts';
 import type { Job } from '../run/job.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import { requireCurrentLogin } from '../state/unconfirmed-login.ts';
 import { findTable } from '../catalog/table-lookup.ts';
 import { requireOwner, requireSuperuser } from './privilege-checks.ts';
 import { isIntervalKey } from '../../exec/indexes/interval-keys.ts';
@@ -55,31 +51,40 @@ export const RANGE_COLUMNS: readonly ResultColumn[] = [
 
 /** Runs SHOW RANGES for one table, or for the whole cluster if `table` is undefined. */
 export function* showRanges(
-  ctx: CatalogContext,
+  ctx: SessionContext,
   statement: ShowRanges,
   sink: ResultSink,
 ): Steps<string> {
   if (statement.index !== undefined) throw notSupported('SHOW RANGES FROM INDEX is not supported');
   const table = statement.table && (yield* findTable(ctx, statement.table));
-  // Range boundaries reveal key values, so only the table's owner or a superuser may see them.
-  if (table === undefined) requireSuperuser(ctx);
-  else {
-    requireOwner(ctx, table);
-    requirePermanentTable(table);
-  }
+  requireRangeReader(ctx, table);
+  if (table !== undefined) requirePermanentTable(table);
   const span: Span =
     table === undefined ? { start: KEY_MIN, end: KEY_MAX } : tableSpan(storageIdOf(table));
   const ranges = yield* wait(ctx.shared.kv.cluster.showRanges(span, ctx.signal));
   // Leader preferences cannot be read while the first range has no leader. The ranges are then shown without them.
   const isStuck = ranges.some(({ start, leader }) => start === KEY_MIN && leader === undefined);
   const preferences = isStuck ? undefined : yield* leaderPreferences(ctx);
+  // ACCESS-1: the replies may have revealed a revocation that precedes a split.
+  const { nodeRoles } = ctx.shared;
+  if (!isStuck) yield* wait(nodeRoles.refresh(ctx.signal));
+  requireCurrentLogin(ctx);
+  requireRangeReader(ctx, table);
+  const hidesKeys = isStuck && nodeRoles.isStale;
   sink.columns(RANGE_COLUMNS);
   for (const range of ranges) {
     const preference = preferences?.get(tableIdOf((table ? span : range).start) ?? 0);
     const row = [...rangeRow(ctx, range, table), formatPreference(preference), range.why ?? null];
+    if (hidesKeys) row.fill(null, 1, 3);
     yield* wait(sink.row(row));
   }
   return 'SHOW';
+}
+
+/** Range boundaries reveal key values, so only the table's owner or a superuser may see them. */
+function requireRangeReader(ctx: PrivilegeContext, table: TableDescriptor | undefined): void {
+  if (table === undefined) requireSuperuser(ctx);
+  else requireOwner(ctx, table);
 }
 
 function* leaderPreferences(ctx: SessionWith<'signal' | 'shared.kv'>): Steps<LeaderPreferences> {
