@@ -4,6 +4,7 @@
  */
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
+import { maySeeWrites } from '../functions/value-checks.ts';
 import type { Row } from '../types/datum.ts';
 import { checkerOf } from './row-expressions.ts';
 import { isIdentical } from '../types/identity.ts';
@@ -29,7 +30,10 @@ export function domainChecksOf({ columns }: TableDescriptor, ctx: EvalContext): 
   });
 }
 
-/** Whether the domain of a column calls a volatile function, which must see all earlier rows of the statement. */
+/** Whether the domain of a column may call a volatile function, which must see all earlier rows of the statement. */
 export function domainsSeeWrites({ columns }: TableDescriptor): boolean {
-  return columns.some(({ type }) => checkerOf(type)?.routine?.volatility === 'volatile');
+  return columns.some(({ type }) => {
+    const routine = checkerOf(type)?.routine;
+    return routine !== undefined && maySeeWrites(routine);
+  });
 }

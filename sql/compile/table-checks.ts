@@ -4,10 +4,11 @@ import {
   mayChangeSetting,
   looksUpObjectNames,
   mayWait,
-  seesOwnWrites,
+  routinesCalledBy,
 } from '../algebra/walk.ts';
 import type { CheckDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { parseExpression } from '../parser/parse.ts';
+import { maySeeWrites } from '../functions/value-checks.ts';
 import type { Compiled } from './frame.ts';
 import { bindRow, compileRow, ordinalsUsedBy } from './row-expressions.ts';
 
@@ -16,7 +17,7 @@ export interface TableCheck {
   readonly condition: Compiled;
   /** True if the condition may wait, look up object names or change a setting. A row program cannot run it. */
   readonly needsSession?: boolean | undefined;
-  /** True if the condition calls a volatile function, which must see all earlier rows of the statement. */
+  /** True if the condition may call a volatile function, which must see all earlier rows of the statement. */
   readonly seesWrites?: boolean | undefined;
   /** The columns that a CHECK constraint uses. */
   readonly ordinals?: readonly number[] | undefined;
@@ -62,7 +63,7 @@ export function checkOf(table: TableDescriptor, check: CheckDescriptor): TableCh
     const needsSession = mayWait(scalar) || looksUpObjectNames(scalar) || mayChangeSetting(scalar);
     const isSettled = check.isNotValidated !== true && !needsSession && isImmutable(scalar);
     const ordinals = ordinalsUsedBy(bound);
-    const seesWrites = seesOwnWrites(scalar);
+    const seesWrites = routinesCalledBy(scalar).some(maySeeWrites);
     known = { name, condition: compileRow(bound), needsSession, seesWrites, ordinals, isSettled };
     byName.set(name, known);
   }

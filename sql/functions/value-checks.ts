@@ -16,7 +16,7 @@ export interface ValueCheck {
   /** True if the check always gives the same result for the same value. */
   readonly isImmutable: boolean;
   /**
-   * One of the user-defined functions that the check calls, and a volatile one if there is any. Such a call may suspend
+   * One of the user-defined functions that the check calls, and the most volatile of them. Such a call may suspend
    * the evaluation, for example to read a table.
    */
   readonly routine?: CalledRoutine | undefined;
@@ -97,8 +97,17 @@ function domainChecks(type: SqlType, compile: CompileCondition): ValueCheck[] {
   return isNotNull ? [{ isImmutable: true, run: notNull }, ...conditions] : conditions;
 }
 
+/** Whether a check's function may see the earlier rows of its statement. A stable one can call a volatile one. */
+export function maySeeWrites({ volatility }: CalledRoutine): boolean {
+  return volatility !== 'immutable';
+}
+
 export function preferVolatile(routines: readonly CalledRoutine[]): CalledRoutine | undefined {
-  return routines.find(({ volatility }) => volatility === 'volatile') ?? routines[0];
+  return (
+    routines.find(({ volatility }) => volatility === 'volatile') ??
+    routines.find(maySeeWrites) ??
+    routines[0]
+  );
 }
 
 function allOf(checks: readonly ValueCheck[]): ValueCheck | undefined {

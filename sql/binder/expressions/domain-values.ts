@@ -51,7 +51,8 @@ export function domainCheckFunction(
       check.run(given, context);
       return given;
     },
-    routine,
+    // A stable function can call a volatile one, so the check must follow the statement's earlier writes.
+    routine: routine?.volatility === 'stable' ? { ...routine, volatility: 'volatile' } : routine,
     asksForNames,
     mayWait,
   };

@@ -262,6 +262,8 @@ function* copyIn(
     ctx.notice(mode.sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message, hint });
   const ports = { ...execPorts(ctx), format: evalContext, warn };
   const scope = references.scopeOf({ table, tree, events: ['insert'], columns: [] });
+  // A stable function in a check, a default or the condition must not see the rows of this statement.
+  evalContext.reads = yield* wait(txn.view());
   yield* scope.begin();
   const writer = yield* writerInto(ctx, { ...into, scope }, ordinals, evalContext);
   const input = ctx.copyInputs.open(job, () => mode.sink.copyIn(format.format, ordinals.length));
