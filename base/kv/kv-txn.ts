@@ -452,6 +452,8 @@ export interface KvTxn {
   prefetcher(isNeeded?: boolean): KvPrefetcher | undefined;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */
   wrote(k: Key): boolean;
+  /** Returns a test for whether a key has been put or deleted after this call. A put of the same value counts too. */
+  trackWrites(): (k: Key) => boolean;
   /** Scans a span at the snapshot. Only the part of the span that was actually read is added to the read set. */
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor;
 

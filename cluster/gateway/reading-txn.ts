@@ -278,6 +278,12 @@ export abstract class ReadingTxn {
     return this.footprint.writes.get(key) !== undefined;
   }
 
+  trackWrites(): (key: Key) => boolean {
+    const { writes } = this.footprint;
+    const { seq } = writes;
+    return (key) => writes.seqOf(key) > seq;
+  }
+
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor {
     return this.#scan(span, table, options, () => this.footprint.writes);
   }

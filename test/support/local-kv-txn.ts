@@ -291,6 +291,11 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#writes.rows.get(k) !== undefined;
   }
 
+  trackWrites(): (k: Key) => boolean {
+    const { rows } = this.#writes.copyForReading();
+    return (k) => this.#writes.rows.get(k) !== rows.get(k);
+  }
+
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
     return this.#kv.answer(() =>
       keys.map((k) => {

@@ -77,6 +77,14 @@ export class RecentWrites {
     return newest && versionAt(newest, this.#seqVisible)?.value;
   }
 
+  /** Returns 0 if the key was not written. */
+  seqOf(key: Key): number {
+    // `get` moves the key's backlog into the map.
+    if (this.get(key) === undefined) return 0;
+    const newest = this.#sorted.get(key);
+    return (newest && versionAt(newest, this.#seqVisible)?.seq) ?? 0;
+  }
+
   touches({ start, end }: Span): boolean {
     if (this.#backlogs !== undefined) {
       for (const backlog of this.#backlogs.values())

@@ -142,6 +142,14 @@ export class WriteBuffer {
     return undefined;
   }
 
+  /** Returns the sequence number of the key's newest write, or 0 if it was not written. */
+  seqOf(key: Key): number {
+    const seq = this.#recent.seqOf(key);
+    if (seq > 0) return seq;
+    const runs = [...this.#runs, ...this.#tails.map(({ run }) => run)];
+    return runs.findLast((run) => run.seqOf(key) > 0)?.seqOf(key) ?? 0;
+  }
+
   /** Returns the value of each key, from the buffer if it was written there, and otherwise from `fetch`. */
   overlay(
     keys: readonly Key[],

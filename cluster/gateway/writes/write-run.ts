@@ -126,6 +126,13 @@ export class WriteRun {
     return value && Buffer.from(value);
   }
 
+  /** Returns the sequence number of the key's newest write, or 0 if it is not in this run. */
+  seqOf(key: Key): number {
+    if (this.get(key) === undefined) return 0;
+    const page = this.#pages[this.pageFor(key)]?.read() ?? must(this.#open).view();
+    return page.seqOf(page.lastOf(page.lowerBound(key), key));
+  }
+
   /**
    * Returns the index of the first page that ends at or above the key. The index `#pages.length` stands for the open
    * page.

@@ -47,7 +47,7 @@ export class LockedLoopRows {
     while (group.length < size && !this.#isRead) {
       const row = yield* this.#stream.next();
       if (row === undefined) this.#isRead = true;
-      else if (!(yield* this.#tests.isChanged(row))) group.push(row);
+      else if (!this.#tests.isChanged(row)) group.push(row);
     }
   }
 

@@ -6,7 +6,7 @@ import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { KvReads, SessionTxn } from '../../../base/kv/kv-txn.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { type TableCodec, codecOf } from '../../exec/tables/table-codec.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Row } from '../../types/datum.ts';
@@ -17,7 +17,7 @@ export interface RowTests {
   /** Whether the transaction has updated or deleted the row. */
   readonly isChanged: RowTest;
   /** Whether no row has its key any longer. */
-  readonly isGone: RowTest;
+  readonly isGone: (row: Row) => Steps<boolean>;
 }
 
 /**
@@ -30,7 +30,9 @@ export function* changedRowTests(
 ): Steps<RowTests | undefined> {
   const locked = plan.cursorKeys.filter(({ isLocked }) => isLocked);
   if (txn === undefined || locked.length === 0) return undefined;
-  const declared = yield* wait(txn.view());
+  // The deferred statements must write first, because they precede the query.
+  yield* wait(txn.view());
+  const isWritten = txn.trackWrites();
   const tables = new Map(plan.tables.map((table) => [table.id, table]));
   const stored = new Map(plan.tables.map((table) => [storageIdOf(table), table]));
   const codecAt = (key: Key): TableCodec => codecOf(must(stored.get(must(tableIdOf(key)))));
@@ -40,7 +42,7 @@ export function* changedRowTests(
       return isInTree ? (values[0] as Key) : codecOf(must(tables.get(tableId))).keyOfValues(values);
     });
   return {
-    isChanged: (row) => isChanged(txn, declared, keysOf(row), codecAt),
+    isChanged: (row) => keysOf(row).some(isWritten),
     isGone: (row) => isGone(txn, keysOf(row), codecAt),
   };
 }
@@ -53,22 +55,6 @@ function* isGone(
   for (const key of keys) {
     if (txn.wrote(key) && (yield* wait(txn.get(key, codecAt(key).keyFence))) === undefined)
       return true;
-  }
-  return false;
-}
-
-function* isChanged(
-  txn: SessionTxn,
-  declared: KvReads,
-  keys: readonly Key[],
-  codecAt: (key: Key) => TableCodec,
-): Steps<boolean> {
-  for (const key of keys) {
-    if (!txn.wrote(key)) continue;
-    const codec = codecAt(key);
-    const before = yield* wait(declared.get(key, codec.fence));
-    const now = yield* wait(txn.get(key, codec.fence));
-    if (before === undefined || now === undefined || Buffer.compare(before, now) !== 0) return true;
   }
   return false;
 }

@@ -24,7 +24,7 @@ export type Keeping = 'no' | 'some' | 'all';
 
 const SOME_BYTES_MAX = 1 << 20;
 
-export type RowTest = (row: Row) => Steps<boolean>;
+export type RowTest = (row: Row) => boolean;
 
 type Sink = Pick<ResultSink, 'longRow' | 'row'>;
 
@@ -231,7 +231,7 @@ export class CursorRows {
   *#read(): Steps<Row | undefined> {
     if (this.#isRead) return undefined;
     let row = yield* this.#stream.next();
-    while (row && this.#skips && (yield* this.#skips(row))) row = yield* this.#stream.next();
+    while (row && this.#skips?.(row) === true) row = yield* this.#stream.next();
     if (row === undefined) {
       this.#isRead = true;
       this.#stream.close();

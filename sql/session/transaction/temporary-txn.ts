@@ -141,6 +141,15 @@ export class TemporaryTxn implements SessionTxn {
     return isTemporaryId(tableIdOf(key) ?? 0) ? this.#store.wrote(key) : this.#txn.wrote(key);
   }
 
+  /** Temporary rows have no versions, so a put of the same value does not count for them. */
+  trackWrites(): (key: Key) => boolean {
+    const { rows } = this.#store;
+    const state = rows.state();
+    const isWritten = this.#txn.trackWrites();
+    return (key) =>
+      isTemporaryId(tableIdOf(key) ?? 0) ? !rows.isUnchangedSince(state, key) : isWritten(key);
+  }
+
   scan(span: Span, table: Fence, options?: ScanOptions): KvCursor {
     if (!isTemporaryTable(table)) return this.#txn.scan(span, table, options);
     return scanIn(this.#store.rows.state(), span, options);
