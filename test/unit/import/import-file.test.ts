@@ -76,6 +76,16 @@ async function rowsOf(query: string): Promise<readonly (readonly (string | null)
 const NO_RECORDS = [[null]];
 const records = (): ReturnType<typeof rowsOf> => rowsOf(`SELECT to_regclass('quorate_imports')`);
 
+it('removes its progress table in a database with a replication slot', async () => {
+  await rowsOf("SELECT pg_create_logical_replication_slot('s', 'test_decoding')");
+  try {
+    expect(await load(sampleFile('decoded.csv', 'id,name\n1,a\n'))).toContain('Done: 1 row');
+    expect(await records()).toEqual(NO_RECORDS);
+  } finally {
+    await rowsOf("SELECT pg_drop_replication_slot('s')");
+  }
+});
+
 it('creates a table named after the file, and previews it in a dry run', async () => {
   const file = sampleFile(
     'Sales 2024.csv',

@@ -67,11 +67,13 @@ export class ImportRecord {
   }
 
   async forget(client: WireClient): Promise<void> {
+    // The deletion commits first, because a replication slot forbids dropping a table with uncommitted changes.
+    await client
+      .query(`DELETE FROM ${this.#records} WHERE ${this.#condition}`)
+      .catch(ifTableIsMissing);
     await client.query('BEGIN');
     const results = await client
-      .query(
-        `DELETE FROM ${this.#records} WHERE ${this.#condition}; SELECT count(*) FROM ${this.#records}`,
-      )
+      .query(`SELECT count(*) FROM ${this.#records}`)
       .catch(ifTableIsMissing);
     const isLast = results.at(-1)?.rows[0]?.[0] === '0';
     await client.query(isLast ? `DROP TABLE ${this.#records}; COMMIT` : 'COMMIT');
