@@ -68,8 +68,10 @@ export class StreamApplier {
   ): Promise<void> {
     try {
       // Rows are locked only after a conflict, because a subscribed table seldom has other writers.
-      await this.#session.transaction((block, attempts) =>
-        this.#advancing(
+      await this.#session.transaction((block, attempts) => {
+        // A local slot may be able to send the changes if their transactions commit separately.
+        if (transactions.length > 1) block.onUnsentChanges = undefined;
+        return this.#advancing(
           block,
           () => position,
           (applied) => {
@@ -81,8 +83,8 @@ export class StreamApplier {
               attempts > 0,
             );
           },
-        ),
-      );
+        );
+      });
     } catch (error) {
       const [first] = transactions;
       if (first === undefined || !isPermanent(error)) throw error;

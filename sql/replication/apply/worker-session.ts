@@ -44,15 +44,21 @@ const FIXED_SETTINGS = [
 /** After this many serialization conflicts or ambiguous commits in a row, the worker fails and is restarted. */
 const ATTEMPTS_MAX = threshold('worker-session.ATTEMPTS_MAX', 10, 1);
 
+/** Changes that a slot does not get are logged at most this often. */
+const WARN_AGAIN_MS = 60_000;
+
 export class WorkerSession {
   readonly #ctx: SessionState;
   readonly #session: QuorateSession;
   readonly #signal: AbortSignal;
   readonly #subscription: SubscriptionRun['subscription'];
+  readonly #warn: SubscriptionRun['warn'];
+  #warnedMs = -Infinity;
   /** The ids of the tables whose cached descriptors the worker has used. */
   readonly usedTables = new Set<number>();
 
-  private constructor(ctx: SessionState, { subscription, signal }: SubscriptionRun) {
+  private constructor(ctx: SessionState, { subscription, signal, warn }: SubscriptionRun) {
+    this.#warn = warn;
     this.#subscription = subscription;
     this.#ctx = ctx;
     this.#session = new QuorateSession(ctx);
@@ -105,10 +111,14 @@ export class WorkerSession {
       const block = ctx.beginBlock(false);
       // The publisher's statements may break a deferrable key between two of their rows.
       block.deferred.set(undefined, true);
+      // The publisher's transaction cannot be divided, so a refusal would stop the subscription for good.
+      let unsent: SqlError | undefined;
+      block.onUnsentChanges = (refusal) => (unsent ??= refusal);
       ctx.sequences.begin(sequenceNames(ctx));
       const result = await run(ctx.triggers.asTableOwners(work(block)));
       if (ctx.sequences.isInUse) await run(ctx.sequences.end());
       await run(commitBlock(ctx));
+      if (unsent !== undefined) this.#warnOfUnsent(unsent);
       return result;
     } catch (error) {
       await run(rollBackAndWait(ctx));
@@ -116,6 +126,16 @@ export class WorkerSession {
       if (error instanceof SchemaMismatch) ctx.shared.catalogCache.forget(error.tableId);
       throw fromKv(error);
     }
+  }
+
+  #warnOfUnsent({ message, detail }: SqlError): void {
+    const nowMs = this.#ctx.shared.env.clock.monotonicMs();
+    if (nowMs - this.#warnedMs < WARN_AGAIN_MS) return;
+    this.#warnedMs = nowMs;
+    this.#warn(
+      { ignored: message, detail },
+      'subscription: a replication slot does not get rows that one transaction inserted and removed',
+    );
   }
 
   /**

@@ -6,6 +6,7 @@ import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { lineageOf, NO_SCHEMA, publishedAs } from '../../catalog/publications.ts';
 import { NEWEST_SLOT_KEY, type SlotDefinition } from '../../catalog/replication/slot-rows.ts';
 import { SlotStore } from '../../catalog/replication/slot-store.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
 import type { SessionWith } from '../state/session-context.ts';
 
 export type SlotContext = SessionWith<'block' | 'signal' | 'shared.kv' | 'shared.catalogCache'>;
@@ -17,6 +18,13 @@ export function* usableSlots({ block, shared, signal }: SlotContext): Steps<Slot
   return slots.filter(
     ({ database, loss }) => database === shared.catalogCache.database && loss === undefined,
   );
+}
+
+/** Throws the refusal, except in a transaction that cannot be divided, such as one that a subscription applies. */
+export function refuseUnsent({ block }: SlotContext, refusal: SqlError): void {
+  const { onUnsentChanges } = must(block).outermost;
+  if (onUnsentChanges === undefined) throw refusal;
+  onUnsentChanges(refusal);
 }
 
 /** Only `pgoutput` is limited to publications. Its consumer may name any of them when it starts a stream. */

@@ -32,7 +32,7 @@ import { indexOfKey, uniqueKeysOf } from '../../exec/tables/row-entries.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import type { TransientRows } from '../../exec/tables/table-writer.ts';
 import type { Row } from '../../types/datum.ts';
-import { existedBefore, slotForInserts, type SlotContext } from './slot-reach.ts';
+import { existedBefore, refuseUnsent, slotForInserts, type SlotContext } from './slot-reach.ts';
 
 interface SlotCheck {
   readonly txnId: string;
@@ -79,7 +79,11 @@ export class TransientRecorder implements TransientRows {
       if (index !== undefined || isTooLarge) {
         const slot = yield* slotForInserts(this.#ctx, table);
         if (slot === undefined) return;
-        throw index ? mayCollide(table.name, index.name, slot.name) : tooLarge(table.name);
+        const refusal = index
+          ? mayCollide(table.name, index.name, slot.name)
+          : tooLarge(table.name);
+        refuseUnsent(this.#ctx, refusal);
+        return;
       }
     }
     if (earlier !== undefined)

@@ -21,6 +21,7 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import {
   existedBefore,
   readLineage,
+  refuseUnsent,
   sendsAllTables,
   slotForInserts,
   usableSlots,
@@ -52,14 +53,17 @@ export function* requireChangesSendable(ctx: SlotContext, replaced: Replaced): S
     if (table === undefined || changesPublication || mayChangeRefusals(old, table)) {
       const slot = yield* slotThatLoses(ctx, replaced, old, table);
       if (slot !== undefined)
-        throw unsentChanges(table === undefined ? 'drop' : 'stop publishing', old, slot);
+        refuseUnsent(
+          ctx,
+          unsentChanges(table === undefined ? 'drop' : 'stop publishing', old, slot),
+        );
     }
     if (table === undefined) continue;
     if (table.primary.id === old.primary.id && columnIdsOf(table) === columnIdsOf(old)) continue;
     const keys = new TransientKeys(catalog.database);
     const rowKeyOf = (copy: Key): Key => must(keys.rowKeyOf(copy));
     const slot = yield* slotForNewRows(ctx, old, prefixSpan(keys.copy(prefix)), rowKeyOf);
-    if (slot !== undefined) throw unsentChanges('alter', old, slot);
+    if (slot !== undefined) refuseUnsent(ctx, unsentChanges('alter', old, slot));
   }
 }
 
@@ -67,7 +71,7 @@ export function* requireChangesSendable(ctx: SlotContext, replaced: Replaced): S
 export function* requireNoUnsentInserts(ctx: SlotContext, table: TableDescriptor): Steps<void> {
   if (!isPublishable(table) || must(ctx.block).catalog.hasCreated(table.id)) return;
   const slot = yield* slotForNewRows(ctx, table, codecOf(table).span, (key) => key);
-  if (slot !== undefined) throw unsentChanges('truncate', table, slot);
+  if (slot !== undefined) refuseUnsent(ctx, unsentChanges('truncate', table, slot));
 }
 
 function* hasWrites({ block }: SlotContext, span: Span): Steps<boolean> {

@@ -111,6 +111,8 @@ export class TransactionBlock {
   openObjects: OpenObjects | undefined;
   /** True if the block has read that its database has no tables for large objects yet. */
   hasSeenNoLargeObjects = false;
+  /** If set, a statement that would keep changes from a replication slot passes its error here, and succeeds. */
+  onUnsentChanges: ((refusal: SqlError) => void) | undefined;
   /** Set by `coord.name_transaction()`. Neither a rollback to a savepoint nor a replay removes it. */
   name: TransactionName | undefined;
   /** The last result of `coord.revision()`. Once there is one, the block's reads take no reservations. */

@@ -147,6 +147,51 @@ describe('a subscription', () => {
     ]);
   });
 
+  it('applies what a client could not run beside a slot, and keeps the rows of other transactions for it', async () => {
+    const both = await pair(
+      'CREATE TABLE t (id int PRIMARY KEY, u int)',
+      `CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE); CREATE TABLE log (id int);
+       CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+         INSERT INTO public.log VALUES (1); TRUNCATE public.log; RETURN NULL; END $$;
+       CREATE TRIGGER note AFTER INSERT ON t FOR EACH ROW WHEN (new.id = 6) EXECUTE FUNCTION note();
+       ALTER TABLE t ENABLE ALWAYS TRIGGER note`,
+    );
+    const { source, target } = both;
+    await catchUp(both);
+    await target("SELECT pg_create_logical_replication_slot('onward', 'test_decoding')");
+    for (const text of [
+      'INSERT INTO t VALUES (1, 1)',
+      'TRUNCATE t',
+      'INSERT INTO t VALUES (2, 2); DELETE FROM t',
+      'INSERT INTO t VALUES (3, 2); DELETE FROM t',
+      'INSERT INTO t VALUES (4, 4); DELETE FROM t; INSERT INTO t VALUES (4, 5); DELETE FROM t',
+      'INSERT INTO t VALUES (5, 5)',
+      'INSERT INTO t VALUES (6, 6)',
+    ])
+      await source(text);
+    expect(await catchUp(both)).toBeUndefined();
+    expect(await target('SELECT id FROM t ORDER BY id')).toEqual(['5', '6']);
+    expect(
+      await target(`SELECT substring(data FROM 'id.integer.:(.)')
+        FROM pg_logical_slot_get_changes('onward', NULL, NULL) WHERE data LIKE 'table public.t: INSERT%' ORDER BY 1`),
+    ).toEqual(['1', '2', '3', '4', '4', '5', '6']);
+    await expect(target('INSERT INTO log VALUES (1); TRUNCATE log')).rejects.toThrow(/truncate/);
+    await target("SELECT pg_drop_replication_slot('onward')");
+  });
+
+  it('applies a transaction with a transient row that its own slot cannot send', async () => {
+    const both = await pair(
+      'CREATE TABLE t (id int PRIMARY KEY, u int)',
+      'CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE)',
+    );
+    await catchUp(both);
+    await both.target("SELECT pg_create_logical_replication_slot('own', 'test_decoding')");
+    await both.source('INSERT INTO t VALUES (1, 1), (2, 2); DELETE FROM t WHERE id = 1');
+    expect(await catchUp(both)).toBeUndefined();
+    expect(await both.target('TABLE t')).toEqual(['2|2']);
+    await both.target("SELECT pg_drop_replication_slot('own')");
+  });
+
   it('stops at a conflict or a missing row after committing all earlier transactions, and counts deletes', async () => {
     const schema = 'CREATE TABLE t (id int PRIMARY KEY, v text)';
     const both = await pair(
