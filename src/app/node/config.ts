@@ -242,10 +242,10 @@ export function decodeConfig(text: string, file: string): NodeConfig {
 /** Parses the member list of a new cluster, such as `1=127.0.0.1:7532,2=127.0.0.1:7533`. */
 export function parseMembers(text: string): MemberConfig[] {
   const members = text.split(',').map((part) => {
-    const match = /^(\d+)=(.+):(\d+)$/.exec(part.trim());
+    const match = /^(\d+)=(?:\[(.+)\]|(.+)):(\d+)$/.exec(part.trim());
     const id = Number(match?.[1]);
-    const peerPort = Number(match?.[3]);
-    const host = match?.[2];
+    const peerPort = Number(match?.[4]);
+    const host = match?.[2] ?? match?.[3];
     if (host === undefined || !(id > 0) || !isPort(peerPort)) {
       throw new ConfigError(`"${part}" is not ID=HOST:PORT`);
     }

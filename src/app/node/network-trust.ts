@@ -1,7 +1,7 @@
 /**
- * Decides whether nodes may communicate without TLS certificates. On a single host they may (peer-user.ts). On a network, anyone who
- * reaches a peer port could read and change all data, so the operator must either provide certificates or declare the
- * network trusted.
+ * Decides whether nodes may communicate without TLS certificates. On a single host they may (peer-user.ts). On a
+ * network, anyone who reaches a peer port could read and change all data, so the operator must either provide
+ * certificates or declare the network trusted.
  *
  * Clusters that earlier releases started with neither keep running, with a warning. Any other node refuses to start
  * that way, so that it cannot become insecure by accident.

@@ -9,7 +9,7 @@ import { lockDirectory } from '../../../src/app/host/directory/directory-lock.ts
 import { checkFreeSpace, joinCluster, parseAddresses } from '../../../src/app/host/join/join.ts';
 import { saveConfig } from '../../../src/app/host/directory/node-file.ts';
 import { addressesInDirectory } from '../../../src/bin/commands/status/http-source.ts';
-import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
+import { DEFAULT_SETTINGS, parseMembers } from '../../../src/app/node/config.ts';
 import { nearestAddressOf } from '../../../src/app/node/listen-addresses.ts';
 
 const host = '127.0.0.1';
@@ -47,6 +47,10 @@ it('parses addresses in the format of SHOW NODES', () => {
     { host: '::1', peerPort: 7532 },
     { host: 'db1', peerPort: 7533 },
   ]);
+});
+
+it('accepts an IPv6 member with and without brackets', () => {
+  expect(parseMembers('1=[::1]:7532,2=::1:7533').map(({ host }) => host)).toEqual(['::1', '::1']);
 });
 
 it("finds a node's address from its data directory", () => {
