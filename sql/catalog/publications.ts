@@ -179,7 +179,7 @@ export function coversSchema({ schemas }: PublicationDescriptor, schema: string)
 }
 
 /** A listed table's filter does not apply if the publication also covers the table's schema. */
-function effectiveFilter(
+export function effectiveFilter(
   publication: PublicationDescriptor,
   table: TableDescriptor,
 ): RowFilter | undefined {

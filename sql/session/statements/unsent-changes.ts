@@ -10,7 +10,13 @@ import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts
 import { wait, type Steps } from '../../../base/steps.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import { isPublishable, NO_SCHEMA, publishedAs } from '../../catalog/publications.ts';
+import {
+  effectiveFilter,
+  isPublishable,
+  NO_SCHEMA,
+  publishedAs,
+  type PublicationDescriptor,
+} from '../../catalog/publications.ts';
 import type { SlotDefinition } from '../../catalog/replication/slot-rows.ts';
 import { columnIdsOf, TransientKeys } from '../../catalog/replication/transient-rows.ts';
 import { readAnywhere } from '../../catalog/store/catalog-reads.ts';
@@ -78,7 +84,7 @@ function* hasWrites({ block }: SlotContext, span: Span): Steps<boolean> {
   return (yield* wait(must(block).txn.ownWrites(span, 1))).length > 0;
 }
 
-/** Returns a slot that could send the old table, but not the new one or not as a part of the same ancestor. */
+/** Returns a slot that could send the old table, but not all of the new one or not as a part of the same ancestor. */
 function* slotThatLoses(
   ctx: SlotContext,
   replaced: Replaced,
@@ -104,8 +110,19 @@ function* slotThatLoses(
     const after = publications.find(({ id }) => id === before.id);
     const isSent = after !== undefined && publishedAs(after, lineage) !== undefined;
     if (!isSent || lineage.every(({ id }) => id !== as.id)) return slot;
+    if (maySendLess(before, after, as)) return slot;
   }
   return undefined;
+}
+
+function maySendLess(
+  before: PublicationDescriptor,
+  after: PublicationDescriptor,
+  table: TableDescriptor,
+): boolean {
+  if (before.operations.some((each) => !after.operations.includes(each))) return true;
+  const filter = effectiveFilter(after, table);
+  return filter !== undefined && filter.sql !== effectiveFilter(before, table)?.sql;
 }
 
 function* readOld(ctx: SlotContext, replaced: Replaced, id: number): Steps<Descriptor | undefined> {

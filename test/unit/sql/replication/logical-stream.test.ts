@@ -594,6 +594,8 @@ describe('a statement that would keep changes from a slot', () => {
     ['INSERT INTO s.t VALUES (1); CREATE SCHEMA z; ALTER TABLE s.t SET SCHEMA z', 'ok'],
     ['DELETE FROM t; ALTER PUBLICATION p DROP TABLE t', 'ok'],
     ['DELETE FROM t; DROP PUBLICATION p', 'ok'],
+    ["DELETE FROM t; ALTER PUBLICATION p SET (publish = 'insert')", 'ok'],
+    ['DELETE FROM t; ALTER PUBLICATION p SET TABLE t WHERE (id > 5)', 'ok'],
   ])('is refused only if a slot could send them: %s', async (text, withoutPublications) => {
     expect(await outcome(LISTED, 'pgoutput', text)).toBe('55006');
     expect(await outcome(LISTED, 'test_decoding', text)).toBe(withoutPublications);
@@ -613,6 +615,8 @@ describe('a statement that would keep changes from a slot', () => {
     'INSERT INTO s.t VALUES (1); ALTER SCHEMA s RENAME TO z; ALTER PUBLICATION p RENAME TO q',
     'UPDATE t SET n = 0; DELETE FROM t WHERE id = 1; ALTER TABLE t ADD c int; TRUNCATE t',
     'INSERT INTO t VALUES (3); ALTER TABLE t DROP CONSTRAINT t_pkey, DROP n',
+    'DELETE FROM o; ALTER PUBLICATION p SET TABLE o, t WHERE (id > 5)',
+    'ALTER PUBLICATION p SET TABLE t WHERE (id > 5); DELETE FROM t; ALTER PUBLICATION p ADD TABLE o',
     'UPDATE d SET u = 2; DELETE FROM d; UPDATE o SET u = 2; DELETE FROM o',
   ])('is not one that loses nothing: %s', async (text) => {
     for (const plugin of ['pgoutput', 'test_decoding'])
