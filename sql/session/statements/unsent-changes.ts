@@ -6,10 +6,11 @@
  * transaction has created is exempt, because no consumer knows it yet.
  */
 import { must } from '../../../base/assert.ts';
+import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { type Descriptor, type TableDescriptor, storageIdOf } from '../../catalog/descriptors.ts';
 import {
   effectiveFilter,
   isPublishable,
@@ -51,8 +52,8 @@ export function* requireChangesSendable(ctx: SlotContext, replaced: Replaced): S
   }
   for (const old of olds) {
     if (old?.kind !== 'table' || !isPublishable(old)) continue;
-    const { span, prefix } = codecOf(old);
-    if (!(yield* hasWrites(ctx, span)) && !catalog.hasTruncated(old.id)) continue;
+    const prefix = indexPrefix(storageIdOf(old), old.primary.id);
+    if (!(yield* hasWrites(ctx, prefixSpan(prefix))) && !catalog.hasTruncated(old.id)) continue;
     if (catalog.hasCreated(old.id)) continue;
     const found = yield* catalog.descriptorInTxn(old.id);
     const table = found?.kind === 'table' ? found : undefined;
