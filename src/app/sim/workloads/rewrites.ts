@@ -12,6 +12,7 @@ import type { Random } from '../../../../base/env/env.ts';
 import { TABLES_SPAN, indexPrefix, indexPrefixOf } from '../../../../base/kv/keyspace.ts';
 import { formatKey, type Key } from '../../../../base/span.ts';
 import { TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';
+import { NEW_SLOT_MARKER } from '../../../../sql/catalog/replication/slot-rows.ts';
 import {
   GARBAGE_SPAN,
   LOAD_SPAN,
@@ -293,7 +294,7 @@ function checkNoOrphans({ commits, fail }: WorkloadContext): void {
     }
   }
   for (const { key, ts } of commits.changesIn([TABLES_SPAN], TS_ZERO, end)) {
-    if (ts > (usableUntil.get(indexPrefixOf(key)) ?? TS_ZERO))
+    if (key !== NEW_SLOT_MARKER && ts > (usableUntil.get(indexPrefixOf(key)) ?? TS_ZERO))
       fail(`rewrites: key ${formatKey(key)} was written at ${ts}, and belongs to no index`);
   }
 }
