@@ -15,6 +15,8 @@ import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 const CLIENTS = 15;
 const WARM_UP_RUNS = 6;
 const RUNS = 10;
+/** Ten single reads end so soon that one round of the nodes' periodic messages would change the average. */
+const READ_RUNS = 100;
 /** At scale 1, the accounts would not fill one batch of a bulk load, which is when it considers a split. */
 const SCALE = 2;
 const TELLERS = 10 * SCALE;
@@ -168,7 +170,7 @@ describe.each([
     const [, commits, messages, logBytes] = must(bounds.find(([script]) => script === name));
     // Each node must first learn that both the branches and the tellers are contended.
     await drive(text, (text === TPCB ? 3 : 1) * WARM_UP_RUNS, 1);
-    const perRun = await drive(text, RUNS, 2);
+    const perRun = await drive(text, name === 'select-only' ? READ_RUNS : RUNS, 2);
     expect.soft(await simulated.run(must(clients[0]).sql('SHOW RANGES'))).toHaveLength(1);
     expect.soft(perRun('txnsTwoPhase'), 'two-phase commits').toBe(0);
     // Sequences and leases add a few entries of their own.
