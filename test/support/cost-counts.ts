@@ -28,6 +28,8 @@ export const TOLERANCE_PERCENT = 3;
  * next.
  */
 const NOISE_PERCENT = 0.5;
+/** Bytes are sampled, and vary by this much more. A low sample must not make an allowance look stale. */
+const BYTES_NOISE_PERCENT = 1;
 export const RELEASE_RECORD: string = path.join(ROOT, 'test/e2e/release-cost.json');
 
 const WORKLOADS = ['pgbench-N', 'tpcb-split', 'comment', 'order'];
@@ -73,12 +75,13 @@ export function problemsBeside(
   for (const [name, rise] of risesOver(release, measured)) {
     const allowance = allowances[name];
     const fact = `"${name}" is ${rise.toFixed(1)}% above the last release`;
+    const highest = name.endsWith(' bytes') ? rise + BYTES_NOISE_PERCENT : rise;
     if (rise > (allowance?.percent ?? TOLERANCE_PERCENT))
       problems.push(`${fact}: remove the cause, or allow it with a reason`);
     else if (allowance === undefined) continue;
-    else if (rise <= TOLERANCE_PERCENT - NOISE_PERCENT)
+    else if (highest <= TOLERANCE_PERCENT - NOISE_PERCENT)
       problems.push(`${fact}: delete its allowance`);
-    else if (allowance.percent > rise + TOLERANCE_PERCENT)
+    else if (allowance.percent > highest + TOLERANCE_PERCENT)
       problems.push(`${fact}: lower its allowance`);
     else if (allowance.reason.trim() === '') problems.push(`${fact}: give its allowance a reason`);
   }
