@@ -34,6 +34,8 @@ async function connect(count: number, isSplit: boolean): Promise<Client[]> {
      CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT generate_series(1, 30), 0;
      CREATE TABLE log (id int REFERENCES t)`,
     isSplit ? 'ALTER TABLE t SPLIT AT VALUES (10), (20)' : '',
+    // A split can end before its new ranges have leaders. This waits for them, so that no step of a test has to.
+    'UPDATE t SET n = 0',
   ]);
   expect(answers.filter(isError)).toEqual([]);
   return clients;
