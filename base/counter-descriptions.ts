@@ -110,6 +110,9 @@ export const COUNTER_DESCRIPTIONS = {
       'Commits that first had to run their deferred statements as ordinary statements.',
     deadlocks: 'Transactions of this gateway that were aborted to break a deadlock.',
     lockWaits: 'Requests that had to wait for a row lock, in ranges that this node leads.',
+    sealWaits:
+      'Requests that had to wait for the seals of a block, in ranges that this node leads.',
+    sealCycles: 'Blocks of this gateway that released their seals to break a cycle of waits.',
     reservationWaits:
       'Reads and writes that had to wait for a reservation, in ranges that this node leads.',
     reservationTimeouts:

@@ -73,6 +73,8 @@ export class Counters implements AllDescribed<Counters> {
   netFramesDropped = 0;
 
   lockWaits = 0;
+  sealWaits = 0;
+  sealCycles = 0;
   reservationWaits = 0;
   reservationTimeouts = 0;
   reservationCycles = 0;

@@ -12,4 +12,8 @@ export interface LockGroup {
   leaseLocks?: Map<string, string>;
   readonly idleness?: Idleness;
   readonly processId?: number;
+  /** How long a sealed block that the session waits for may be idle (TXN-63). 0 means no limit. */
+  readonly idleBlockerTimeoutMs?: () => number;
+  /** Tells the session that the process `waiter` waits for its seals. Returns true if it has ended for that reason. */
+  readonly endIdleBlocker?: (waiter: number) => boolean;
 }

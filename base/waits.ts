@@ -41,6 +41,12 @@ export const WAITS = {
     awaited:
       'a transaction that has reserved the rows, or one that is writing rows which this one wants to reserve',
   },
+  'seal wait': {
+    type: 'Lock',
+    event: 'seal',
+    inCycle: 'graph',
+    awaited: 'a writing block that has read the rows which this one writes, or the other way round',
+  },
   'turn wait': {
     type: 'Lock',
     event: 'turn',

@@ -114,6 +114,18 @@ export function isFaultAbort(error: unknown): boolean {
   return error.obstacle === 'earlierCommit' || error.obstacle === 'timeout';
 }
 
+/** A statement has waited for a sealed block whose session has been idle for too long (TXN-63). */
+export class IdleBlocker extends KvError {
+  readonly processId: number;
+  readonly idleMs: number;
+
+  constructor(processId: number, idleMs: number) {
+    super('lock_timeout', 'canceling statement due to an idle transaction in another session');
+    this.processId = processId;
+    this.idleMs = idleMs;
+  }
+}
+
 /** The schema fence of table `tableId` has a different version than the request expected. */
 export class SchemaMismatch extends KvError {
   override readonly name = 'SchemaMismatch';

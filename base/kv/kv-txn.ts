@@ -197,6 +197,10 @@ export interface TxnStatement {
   /** Without these, a read reserves only if its whole transaction does. */
   readonly facts?: StatementFacts | undefined;
   readonly upcoming?: UpcomingStatements | undefined;
+  /** True if the session calls `seal` before the statement replies. */
+  readonly willSeal?: boolean;
+  /** True if the client has already sent the COMMIT that ends the statement's block. */
+  readonly precedesCommit?: boolean;
 }
 
 /** The statements that the client has sent after the running one, in the same transaction. */
@@ -343,8 +347,8 @@ export interface BeginOptions {
   /** For `getMany` without a fence: the ids of the columns whose large values it needs. The default is all. */
   readonly largeColumns?: readonly number[] | undefined;
   /**
-   * If true, `lock` only reads the rows at the snapshot, and never waits for another transaction's lock. The commit
-   * validates those reads, so whichever of the two commits later gets a conflict.
+   * If true, `lock` only reads the rows at the snapshot, and never waits for another transaction's lock or seal. The
+   * commit validates those reads, so whichever of the two commits later gets a conflict.
    */
   readonly skipsRowLocks?: boolean | undefined;
   /** Tells whether the commit may be backdated (TXN-24). It is asked after a locking scan, and again at the commit. */
@@ -357,6 +361,8 @@ export interface BeginOptions {
   readonly hasSavepoints?: (() => boolean) | undefined;
   /** Tells whether this is a transaction block, whose commit may come much later than its statements. */
   readonly isInBlock?: (() => boolean) | undefined;
+  /** Tells whether this is a block whose statements may be sealed (TXN-63). */
+  readonly isSealing?: (() => boolean) | undefined;
   /** Returns how long the commit may wait for a table lock or a reservation. 0 means no limit. */
   readonly lockTimeoutMs?: (() => number) | undefined;
   /** Required if the transaction acts for a role whose privileges came from a cache (ACCESS-1). */
@@ -658,6 +664,14 @@ export interface SessionTxn extends KvTxn {
    * `lock`.
    */
   confirmLocks(): MaybePromise<void>;
+  /**
+   * Protects all that the transaction has done, so that no conflict can fail its commit (TXN-63). It does nothing
+   * without writes, unless the commit `willWrite`. Throws like `lock`, and `snapshot_moved` if a restart of the running
+   * statement may help.
+   */
+  seal(willWrite: boolean): MaybePromise<void>;
+  /** Tells the transaction that COMMIT directly follows its last seal. From then on, it wins every cycle of waits. */
+  noteCommit(): void;
   /** Call this when a statement has ended and the transaction continues. */
   releaseSpareLocks(): MaybePromise<void>;
   /** Whether a statement would have waited, or seen a newer row, if its lock had not been optimistic (TXN-34). */

@@ -52,6 +52,11 @@ export interface DeferrableProgram extends BoundProgram {
   readonly table: TableFence;
   /** Returns true if the program would succeed and change a row that has this value. */
   wouldChange(value: Uint8Array): boolean;
+  /**
+   * Returns the row that the program would write in place of `value`. Returns undefined unless it is certain to succeed
+   * after any other programs for which this method has returned a row.
+   */
+  tryIncrement(value: Uint8Array): Uint8Array | undefined;
 }
 
 export interface ProgramCommit {

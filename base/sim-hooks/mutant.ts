@@ -145,6 +145,7 @@ export const RULES = [
   'TXN-60',
   'TXN-61',
   'TXN-62',
+  'TXN-63',
   'TXN-44',
   'TXN-47',
   'XID-1',

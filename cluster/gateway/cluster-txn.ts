@@ -7,6 +7,7 @@
  *   reading-txn.ts         reads
  *   locks/txn-locks.ts     locks
  *   reservations/          avoids conflicts
+ *   seals/txn-seals.ts     keeps conflicts away from the commit
  *   commit/commit.ts       commits
  *
  * kv-txn.ts says which calls may overlap. That is asserted (txn-lifecycle.ts, lock-client.ts). A commit itself reads,
@@ -33,7 +34,7 @@ import type {
   KvWrite,
 } from '../../base/kv/kv-txn.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
-import { TABLES_SPAN, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
+import { TABLES_SPAN, MESSAGES_SPAN, tableIdOf } from '../../base/kv/keyspace.ts';
 import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
@@ -67,6 +68,9 @@ import type { TxnState } from './txn-lifecycle.ts';
 import { wholeRows } from '../../base/kv/whole-rows.ts';
 import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { type AssumedLocks, TxnSeals } from './seals/txn-seals.ts';
+import type { SealPart } from './seals/unsealed-work.ts';
+import { type Steps, run, wait } from '../../base/steps.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = threshold('cluster-txn.BACKDATED_READS_MAX', 2000, 1);
@@ -83,6 +87,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
   #reservations: TxnReservations | undefined;
+  #seals: TxnSeals | undefined;
   #spareLocks: SpareLocks | undefined;
   #constraintLocks: ConstraintLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
@@ -308,6 +313,71 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     return conflict;
   }
 
+  /* ---------- seals (TXN-63) ---------- */
+
+  /** Older leaders know no seals. */
+  get #isSealing(): boolean {
+    return (
+      this.options.isSealing?.() === true && this.services.version.current >= SAFE_DEFAULTS_VERSION
+    );
+  }
+
+  get willSeal(): boolean {
+    return this.statement?.willSeal === true && this.#isSealing;
+  }
+
+  get isSealedCommit(): boolean {
+    return this.#seals?.isCommitting === true;
+  }
+
+  get assumedLocks(): readonly AssumedLocks[] {
+    const optimistic = this.#createdLocks?.optimistic;
+    if (optimistic === undefined) return [];
+    return this.#constraintLocks === undefined ? [optimistic] : [optimistic, this.#constraintLocks];
+  }
+
+  seal(willWrite: boolean): MaybePromise<void> {
+    if (!this.hasWrites && !willWrite) return this.#seals?.releaseAll();
+    return this.#isSealing ? run(this.#seal()) : undefined;
+  }
+
+  *#seal(): Steps<void> {
+    const { reads, grants } = this.footprint;
+    if (this.snapshot.ts === undefined) yield* wait(this.snapshot.read());
+    if (reads.skippingScans !== undefined) yield* wait(this.#endVoidClaims(reads.skippingScans));
+    const change = yield* (this.#seals ??= new TxnSeals(this)).seal();
+    if (change === undefined) return;
+    const { key } = change;
+    if (key !== undefined && grants.locks.has(key))
+      this.#createdLocks?.optimistic.noteChanged(tableIdOf(key) ?? 0);
+    const conflict = this.footprint.reads.conflictAt(key);
+    const isEarlier = conflict.statement !== undefined && conflict.statement !== this.statement;
+    if (isEarlier || this.snapshot.isPinned) throw this.#conflictAt(key);
+    throw new KvError(
+      'snapshot_moved',
+      'another transaction changed data that this statement read',
+      {},
+      conflict,
+    );
+  }
+
+  noteCommit(): void {
+    if (this.#seals !== undefined) this.#seals.isCommitting = true;
+  }
+
+  noteSealCycle(waiting: SealPart | undefined): void {
+    void waiting;
+  }
+
+  /** Waits until the commit may ignore the seals of other transactions. */
+  async clearCommit(): Promise<void> {
+    await run((this.#seals ??= new TxnSeals(this)).clearCommit());
+  }
+
+  get hasSeals(): boolean {
+    return this.#seals !== undefined;
+  }
+
   /* ---------- writes ---------- */
 
   put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void> {
@@ -375,6 +445,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   #beforeWrite(table: TableFence | undefined): void {
     this.checkActive();
+    if (this.footprint.writes.isEmpty && this.#isSealing) this.footprint.writes.startLog();
     // Add the table's schema fence to the read set. The commit checks that the planned schema version is still current.
     if (
       table !== undefined &&
@@ -467,8 +538,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   tryDefer(program: DeferrableProgram): boolean {
     this.checkActive();
-    return (
-      this.#parents().tryAddWriter(program.table.tableId) && this.footprint.deferred.tryAdd(program)
+    if (!this.#parents().tryAddWriter(program.table.tableId)) return false;
+    return this.footprint.deferred.tryAdd(
+      program,
+      this.#isSealing && this.statement?.precedesCommit !== true,
     );
   }
 
@@ -492,6 +565,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   rollbackTo(mark: KvMark): void {
     this.#assertIdle('rollbackTo');
     this.footprint.rollbackTo(mark, 'savepoint');
+    this.#seals?.rollbackTo(mark.writeSeq);
   }
 
   whenUnlocked(): MaybePromise<void> {

@@ -35,6 +35,7 @@ import { readFirst } from './reads/first-read.ts';
 import { reserveRows } from './reservations/eval-reserve.ts';
 import { leaderWait } from './leader-waits.ts';
 import { largeValuesAt } from '../replica/large-value-replies.ts';
+import { sealWork } from './seals/eval-seal.ts';
 
 export function evaluate(
   replica: Replica,
@@ -93,6 +94,11 @@ function dispatch(
       return lockRows(replica, leader, request, cancellation);
     case 'reserve':
       return reserveRows(replica, leader, request, cancellation);
+    case 'seal':
+      return sealWork(replica, leader, request, cancellation);
+    case 'unseal':
+      leader.seals.unseal(request);
+      return { kind: 'done' };
     case 'tryLock':
       return tryLock(replica, leader, request);
     case 'prepare':

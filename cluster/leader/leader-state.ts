@@ -37,6 +37,7 @@ import { SparseReads } from './reads/sparse-reads.ts';
 import type { LeaderWait } from './leader-waits.ts';
 import { hasHolderBeside } from './locks/lock-reports.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { SealTable } from './seals/seal-table.ts';
 
 /** How many transactions a leader remembers in order to ignore their late lock requests. The census finds the rest. */
 const LATE_LOCKERS_MAX = threshold('leader-state.LATE_LOCKERS_MAX', 256, 1);
@@ -57,6 +58,7 @@ export class LeaderState {
   readonly pending = new PendingWrites();
   readonly locks: LockTable;
   readonly reservations: ReservationTable;
+  readonly seals: SealTable;
   readonly readLeases = new ReadLeaseTable();
   readonly guard = new LatestReadGuard();
   readonly keyLeases: KeyLeases;
@@ -127,14 +129,16 @@ export class LeaderState {
     this.term = term;
     this.keyLeases = new KeyLeases(env);
     this.locks = new LockTable(term, rangeId);
-    this.reservations = new ReservationTable(env, this.locks, claimMemory);
+    this.seals = new SealTable(env, this.locks, claimMemory);
+    this.reservations = new ReservationTable(env, this.locks, claimMemory, this.seals);
     this.earlyReplies = new EarlyReplies(this.pending, this.locks);
   }
 
-  /** Releases the row locks and the reservations of a transaction that has ended. */
+  /** Releases the row locks, the seals and the reservations of a transaction that has ended. */
   release(txnId: TxnId, commitTs = TS_ZERO): void {
     if (commitTs > this.lastCommitTs) this.lastCommitTs = commitTs;
     this.locks.release(txnId);
+    this.seals.release(txnId);
     this.reservations.release(txnId);
     this.recentReads?.release(txnId);
   }
@@ -240,6 +244,7 @@ export class LeaderState {
     this.#head = 0;
     this.pending.clear();
     this.locks.clear();
+    this.seals.clear();
     this.reservations.clear();
     this.guard.clear();
     this.noteChange();

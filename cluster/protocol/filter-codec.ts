@@ -8,9 +8,24 @@ import { ByteDecodeError } from '../../base/bytes.ts';
 import type { Span } from '../../base/span.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { readSpans, writeSpans } from '../../base/kv/field-codec.ts';
+import type { Field } from './fields.ts';
 
 /** Once a request has this many bytes of filters, further filters are left out. */
 const FILTER_BYTES_MAX = threshold('filter-codec.FILTER_BYTES_MAX', 768 << 10, 50);
+
+export const READS: Field<readonly FilteredRead[]> = {
+  write(out, reads) {
+    writeSpans(out, reads);
+    const isFiltered = hasFilters(reads);
+    out.bool(isFiltered);
+    if (isFiltered) writeFilters(out, reads);
+  },
+  read(reader) {
+    const spans = readSpans(reader);
+    return reader.bool() ? readFilters(reader, spans) : spans;
+  },
+};
 
 export function hasFilters(reads: readonly FilteredRead[]): boolean {
   for (let i = 0; i < reads.length; i++) {

@@ -33,6 +33,8 @@ import type {
   CensusBody,
   HolderState,
   ParentLockNotice,
+  SealHolderState,
+  SealWait,
   Confirmation,
   SentReport,
 } from './bodies/locks.ts';
@@ -70,6 +72,7 @@ import type { RangeRequest } from './requests.ts';
 import type { RangeReply, TracedReply } from './replies.ts';
 import type { ReadBatch } from './bodies/read-batches.ts';
 import { BATCH_REPLIES, READ_BATCH } from './bodies/read-batches.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 
 /** A scan step may be blocked by an undecided transaction or a stalled node. */
 const SCAN_STEP_TIMEOUT_MS = 2000;
@@ -248,6 +251,14 @@ export const MESSAGES = {
     name: 'deadlock.confirm',
     route: 'between gateways',
     purpose: 'Check the next edge of a cycle.',
+  }),
+  sealWaits: call<readonly SealWait[], readonly SealHolderState[]>({
+    name: 'seal.waits',
+    since: SAFE_DEFAULTS_VERSION,
+    timeoutMs: 1000,
+    route: 'between gateways',
+    purpose:
+      'Ask how long sealed blocks have been idle, and end those that have blocked others for too long.',
   }),
   lockCensus: cast<CensusBody>({
     name: 'lock.census',

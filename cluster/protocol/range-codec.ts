@@ -6,15 +6,12 @@ import {
   readFences,
   readLargeValue,
   readNumbers,
-  readSpans,
   writeFences,
   writeLargeValue,
   writeNumbers,
-  writeSpans,
 } from '../../base/kv/field-codec.ts';
 import type { NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
-import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import {
   readNewFences,
   readPosition,
@@ -51,7 +48,7 @@ import {
   trailing,
   union,
 } from './fields.ts';
-import { hasFilters, readFilters, writeFilters } from './filter-codec.ts';
+import { READS } from './filter-codec.ts';
 import type {
   DeferredProgram,
   LockGrant,
@@ -69,6 +66,7 @@ import { CLAIM_RANK, ROW_CLAIM, SCAN_REACH } from './reservations.ts';
 import type { VoterTerm } from '../../base/kv/confirmation.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
 import type { BodyCodec } from '../transport/body-codec.ts';
+import { SEALED_WORK } from './seals.ts';
 
 /** Lower tags are unused. */
 const FIRST_TAG = 64;
@@ -95,19 +93,6 @@ const PROGRAM = record<{ readonly bytes: Uint8Array }>({ bytes: BYTES });
 const POSITION: Field<LogPosition | undefined> = {
   write: writePosition,
   read: readPosition,
-};
-
-const READS: Field<readonly FilteredRead[]> = {
-  write(out, reads) {
-    writeSpans(out, reads);
-    const isFiltered = hasFilters(reads);
-    out.bool(isFiltered);
-    if (isFiltered) writeFilters(out, reads);
-  },
-  read(reader) {
-    const spans = readSpans(reader);
-    return reader.bool() ? readFilters(reader, spans) : spans;
-  },
 };
 
 const LARGE_VALUE: Field<LargeValue> = { write: writeLargeValue, read: readLargeValue };
@@ -201,6 +186,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     skipsNotice: BOOL,
     wholeRows: tagged(1, TABLE_IDS),
     rightsTs: tagged(2, TS),
+    passesSeals: tagged(3, BOOL),
   },
   run: {
     ...COMMIT,
@@ -234,7 +220,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   reserve: {
     ...OF_TXN,
     claims: list(ROW_CLAIM),
-    action: choice('queue', undefined, 'withdraw'),
+    action: choice('queue', undefined, 'withdraw', 'win'),
     rank: CLAIM_RANK,
     isAhead: retired(BOOL, false),
     timeoutMs: UINT,
@@ -244,6 +230,17 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   },
   awaitCommit: { ...OF_TXN, blockedBy: ATTEMPT_ID },
   largeValues: { ...ROUTE, references: list(LARGE_VALUE) },
+  seal: {
+    ...OF_TXN,
+    step: UINT,
+    isCommit: BOOL,
+    work: SEALED_WORK,
+    locks: ROW_LOCKS,
+    readTs: TS,
+    mayWait: BOOL,
+    timeoutMs: MILLISECONDS,
+  },
+  unseal: { ...OF_TXN, claimsFrom: UINT, intentsFrom: UINT, until: UINT },
 });
 
 /**
@@ -332,6 +329,12 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     isApplying: BOOL,
   },
   reserved: { isChanged: BOOL, hasWaited: BOOL, reached: trailing(SPAN) },
+  sealed: {
+    outcome: choice('granted', 'busy', 'changed'),
+    changedKey: optional(KEY),
+    grant: optional(GRANT),
+    hasWaited: BOOL,
+  },
 });
 
 export const TRACED_REPLY = record<TracedReply>({ report: plain(), reply: REPLY });

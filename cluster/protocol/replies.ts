@@ -132,6 +132,16 @@ interface ReservedReply {
   /** The span that was reserved, if the request had a `reach`. */
   readonly reached: Span | undefined;
 }
+export interface SealedReply {
+  readonly kind: 'sealed';
+  /** With `changed`, a read is no longer valid. The seal may have been granted all the same. */
+  readonly outcome: 'granted' | 'busy' | 'changed';
+  /** A key inside that read, if the leader found one. */
+  readonly changedKey: Key | undefined;
+  /** Set if the request had locks. */
+  readonly grant: LockGrant | undefined;
+  readonly hasWaited: boolean;
+}
 export interface RevalidatedReply {
   readonly kind: 'revalidated';
   readonly isUnchanged: boolean;
@@ -196,6 +206,8 @@ export interface RefusedReply {
     | 'late'
     /** Another transaction has reserved `changedKey`, or a key of the staged part that begins there (TXN-43). */
     | 'reserved'
+    /** The commit would invalidate what another transaction has sealed (TXN-63). */
+    | 'sealed'
     | 'elsewhere'
     | 'needsBody';
   readonly descriptors: readonly RangeDescriptor[];
@@ -238,7 +250,7 @@ export interface BlockersReply {
   /** The answer to `all`. */
   readonly all?: {
     readonly waits: readonly LockWaits[];
-    /** The waits for reservations. A cycle that includes one is no deadlock. */
+    /** The waits for reservations and seals. A cycle that includes one is no deadlock. */
     readonly reservationWaits: readonly LockWaits[];
     /** The transactions that have no waiting request here. */
     readonly unknown: readonly TxnId[];
@@ -278,6 +290,7 @@ export type RangeReply =
   | LockedReply
   | LockRefusedReply
   | ReservedReply
+  | SealedReply
   | RevalidatedReply
   | PreparedReply
   | CommittedReply

@@ -1,6 +1,12 @@
 /** How routing, admission and statistics treat each kind of range request. A new kind must state all of its traits. */
 import { isPoint } from '../../base/span.ts';
-import type { LockRequest, RangeRequest, ReserveRequest, Unrouted } from './requests.ts';
+import type {
+  LockRequest,
+  RangeRequest,
+  ReserveRequest,
+  SealRequest,
+  Unrouted,
+} from './requests.ts';
 import type { RangeReply } from './replies.ts';
 
 interface RequestTraits {
@@ -26,6 +32,8 @@ export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits
   largeValues: { generation: 'current', wakes: false, queues: false, role: 'read' },
   lock: { generation: 'current', wakes: true, queues: true, role: 'lock' },
   reserve: { generation: 'current', wakes: true, queues: true, role: 'lock' },
+  seal: { generation: 'current', wakes: true, queues: true, role: 'lock' },
+  unseal: { generation: 'any', wakes: false, queues: false, role: 'other' },
   tryLock: { generation: 'current', wakes: true, queues: false, role: 'lock' },
   revalidate: { generation: 'current', wakes: true, queues: false, role: 'read' },
   prepare: { generation: 'any', wakes: true, queues: false, role: 'commit' },
@@ -57,10 +65,10 @@ export function waitsForLocks(request: Unrouted): boolean {
 }
 
 /** The requests that may stay in a queue without a limit. Their waits must be in the waits-for graph (TXN-45). */
-export type WatchedRequest = Unrouted<LockRequest | ReserveRequest>;
+export type WatchedRequest = Unrouted<LockRequest | ReserveRequest | SealRequest>;
 
 export function isWatched({ kind }: Unrouted): boolean {
-  return kind === 'lock' || kind === 'reserve';
+  return kind === 'lock' || kind === 'reserve' || kind === 'seal';
 }
 
 /** A lock request that never joins a queue. */

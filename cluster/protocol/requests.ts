@@ -18,6 +18,7 @@ import type { BoundProgram } from '../../base/kv/row-programs.ts';
 import type { RequestObserver } from './bodies/traces.ts';
 import type { RowClaim, ScanReach } from './reservations.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
+import type { HeldSeal } from './seals.ts';
 
 export interface Routed {
   readonly rangeId: number;
@@ -274,6 +275,8 @@ export interface PrepareRequest extends Routed {
   readonly presumed?: PresumedPart | undefined;
   /** As in `RunRequest`. Set only for a transaction without a snapshot. */
   readonly rightsTs?: Timestamp | undefined;
+  /** True if the commit has already waited for the seals of other transactions, or must not wait for them (TXN-63). */
+  readonly passesSeals?: boolean | undefined;
 }
 
 /** What a participant must do in place of its gateway. The rows that were presumed to exist are among the `reads`. */
@@ -383,7 +386,7 @@ export interface ReadLeaseRequest extends Routed {
   readonly tableId: number;
 }
 
-/** Releases all of the transaction's locks and reservations in this range. */
+/** Releases all of the transaction's locks, reservations and seals in this range. */
 export interface ReleaseRequest extends Routed {
   readonly kind: 'release';
   readonly txnId: TxnId;
@@ -394,8 +397,11 @@ export interface ReserveRequest extends Routed {
   readonly kind: 'reserve';
   readonly txnId: TxnId;
   readonly claims: readonly RowClaim[];
-  /** `withdraw` has no claims, and gives up all those of the transaction. */
-  readonly action: 'queue' | 'withdraw';
+  /**
+   * `withdraw` has no claims, and gives up all those of the transaction. With `win`, the commit of a sealed block
+   * queues, and wins every cycle (TXN-63).
+   */
+  readonly action: 'queue' | 'withdraw' | 'win';
   readonly rank?: undefined;
   readonly isAhead?: undefined;
   /** See `HeldClaim.timeoutMs`. */
@@ -405,6 +411,29 @@ export interface ReserveRequest extends Routed {
   readonly readTs: Timestamp;
   /** Set if the only claim is that of a scan under a LIMIT. */
   readonly reach: ScanReach | undefined;
+}
+
+/**
+ * Protects a block's work until it ends, and validates its reads (TXN-63). It is sent from `SAFE_DEFAULTS_VERSION` on.
+ * The optimistic `locks` are granted first, or else the reply is `lockRefused`.
+ */
+export interface SealRequest extends Routed, HeldSeal {
+  readonly kind: 'seal';
+  readonly locks: readonly RowLock[];
+  readonly readTs: Timestamp;
+  /** If false, the outcome is `busy` instead of a wait in a queue. */
+  readonly mayWait: boolean;
+  /** The limit on the wait, or 0 for none. */
+  readonly timeoutMs: number;
+}
+
+/** Releases the claims and the intents of a transaction's seals, each from its own step on and below `until`. */
+export interface UnsealRequest extends Routed {
+  readonly kind: 'unseal';
+  readonly txnId: TxnId;
+  readonly claimsFrom: number;
+  readonly intentsFrom: number;
+  readonly until: number;
 }
 
 /** Reports that a transaction with reservations in this range is not idle (TXN-22). */
@@ -505,6 +534,8 @@ export type RangeRequest =
   | AwaitCommitRequest
   | ReleaseRequest
   | ReserveRequest
+  | SealRequest
+  | UnsealRequest
   | ProgressRequest
   | IdleRequest
   | RecordReadsRequest

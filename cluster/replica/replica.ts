@@ -414,6 +414,7 @@ export class Replica {
       leader.isSplitting = false;
       dropLocksFrom(leader.locks.state, command.at);
       leader.reservations.noteSplit(command.at);
+      leader.seals.noteSplit(this.state.descriptor);
       leader.noteChange();
     }
     if (command.kind === 'ceiling' || command.kind === 'handover') leader.noteChange();
@@ -704,6 +705,7 @@ export class Replica {
 
   /** TXN-6: releases the locks of all transactions from a gateway that has become unreachable. */
   releaseLocksOf(gateway: NodeId): void {
+    this.leaderState?.seals.releaseNode(gateway);
     if (this.leaderState?.locks.releaseNode(gateway) !== true) return;
     this.host.env.log.info(
       { range: this.rangeId, gateway },
@@ -735,7 +737,7 @@ export class Replica {
     if (++leader.censusTicks < CENSUS_TICKS) return;
     leader.censusTicks = 0;
     // Check only the transactions that already held locks at the previous check.
-    takeCensus(this, leader, leader.censusEpoch);
+    takeCensus(this, leader, leader.censusEpoch, leader.seals.takeOldHolders());
     leader.censusEpoch = leader.locks.lastEpoch;
   }
 }

@@ -3,7 +3,7 @@
  * locks keep the epoch names under which they were granted, and waiters keep their positions in the lock queues.
  *
  * The first part of the encoding lists the holders, each with one epoch name. Transactions with span locks appear only
- * in a later part. Reservations come last.
+ * in a later part. Reservations and seals come last.
  */
 import { must } from '../../base/assert.ts';
 import { ByteDecodeError, type ByteReader, type ByteWriter } from '../../base/bytes.ts';
@@ -12,6 +12,7 @@ import type { Key, Span } from '../../base/span.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { readList, readSpan, writeSpans, readSpans, writeSpan } from '../../base/kv/field-codec.ts';
 import { HELD_CLAIMS, type HeldClaim } from '../protocol/reservations.ts';
+import { HELD_SEALS, type HeldSeal } from '../protocol/seals.ts';
 
 /**
  * Identifies a lock epoch, the period for which a transaction has held locks in a range without interruption. Grants
@@ -52,6 +53,8 @@ export interface TransferredLocks {
   readonly places: readonly QueuePosition[];
   /** The reservations (TXN-43). */
   readonly claims?: readonly HeldClaim[];
+  /** The seals (TXN-63). */
+  readonly seals?: readonly HeldSeal[];
 }
 
 /** Lock strengths, indexed by their code in the log encoding. */
@@ -66,12 +69,13 @@ export const NO_LOCKS: TransferredLocks = { held: [], places: [] };
 
 export function encodeTransferredLocks(
   out: ByteWriter,
-  { held, places, claims = [] }: TransferredLocks,
+  { held, places, claims = [], seals = [] }: TransferredLocks,
 ): void {
+  const hasClaims = claims.length + seals.length > 0;
   const plain = held.filter(({ spans }) => spans === undefined);
   out.varint(plain.length);
   for (const each of plain) writeHeld(out, each);
-  if (held.length + places.length + claims.length === 0) return;
+  if (held.length + places.length === 0 && !hasClaims) return;
   for (const { names } of plain) writeNames(out, names);
   out.varint(places.length);
   for (const { key, txnId, strength } of places) {
@@ -79,7 +83,7 @@ export function encodeTransferredLocks(
     out.key(txnId);
     out.u8(STRENGTHS.indexOf(strength));
   }
-  if (plain.length === held.length && claims.length === 0) return;
+  if (plain.length === held.length && !hasClaims) return;
   out.varint(held.length - plain.length);
   for (const each of held) {
     if (each.spans === undefined) continue;
@@ -91,7 +95,8 @@ export function encodeTransferredLocks(
       out.u8(STRENGTHS.indexOf(span.strength));
     }
   }
-  if (claims.length > 0) HELD_CLAIMS.write(out, claims);
+  if (hasClaims) HELD_CLAIMS.write(out, claims);
+  if (seals.length > 0) HELD_SEALS.write(out, seals);
 }
 
 function writeHeld(out: ByteWriter, { txnId, names, keys }: HeldLocks): void {
@@ -124,7 +129,10 @@ export function decodeTransferredLocks(reader: ByteReader): TransferredLocks {
   if (hasMore(reader)) held.push(...readList(reader, readHeldWithSpans));
   if (held.some(({ names }) => names.length === 0))
     throw new ByteDecodeError('transferred locks have no name');
-  return hasMore(reader) ? { held, places, claims: HELD_CLAIMS.read(reader) } : { held, places };
+  if (!hasMore(reader)) return { held, places };
+  const claims = HELD_CLAIMS.read(reader);
+  if (!hasMore(reader)) return { held, places, claims };
+  return { held, places, claims, seals: HELD_SEALS.read(reader) };
 }
 
 function hasMore(reader: ByteReader): boolean {

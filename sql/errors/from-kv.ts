@@ -9,6 +9,7 @@ import { BackupError } from '../../base/kv/backups.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
 import {
   BlockedCommit,
+  IdleBlocker,
   KvError,
   LeaderChange,
   ChangedRights,
@@ -148,6 +149,15 @@ function abortTextOf(error: KvError): AbortText | undefined {
   return { reason: 'a leader change or timeout', detail: detailOf(error), advice: SEE_DOCTOR };
 }
 
+function idleBlockerError(cause: IdleBlocker): SqlError {
+  const { message, processId, idleMs } = cause;
+  return new SqlError(SQLSTATE.LOCK_NOT_AVAILABLE, message, {
+    detail: `Process ${processId} has been idle for ${Math.floor(idleMs)} ms in a transaction that has written, and that conflicts with this statement.`,
+    hint: `End that transaction, or call pg_terminate_backend(${processId}). If it belongs to the same task, use its connection for this statement. idle_blocker_timeout sets the limit.`,
+    cause,
+  });
+}
+
 function sqlErrorOf(error: KvError): SqlError {
   const cause = { cause: error };
   switch (error.code) {
@@ -171,6 +181,7 @@ function sqlErrorOf(error: KvError): SqlError {
         },
       );
     case 'lock_timeout':
+      if (error instanceof IdleBlocker) return idleBlockerError(error);
       return new SqlError(
         SQLSTATE.LOCK_NOT_AVAILABLE,
         'canceling statement due to lock timeout',

@@ -29,6 +29,7 @@ import { storageIdOf } from '../catalog/descriptors.ts';
 import type { RowWrite } from '../exec/scan-tally.ts';
 import { type LargeValueReader, wantedOf, wholeValues } from '../../base/kv/whole-rows.ts';
 import { NeedsLargeValues } from '../types/unfetched-value.ts';
+import { isFarFromOverflow } from './increments.ts';
 
 export interface LeaderWrite extends BoundProgram {
   /** Returns the RETURNING row of the run that has committed. */
@@ -162,16 +163,31 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
   }
 
   wouldChange(value: Uint8Array): boolean {
+    return this.#tryOn(value) !== undefined;
+  }
+
+  tryIncrement(value: Uint8Array): Uint8Array | undefined {
+    const { change, counterLimits } = this.#compiled;
+    // A session with a `lock_timeout` expects a limit on its waits, and those of a sealed COMMIT have none.
+    if (counterLimits === undefined || this.lockTimeoutMs > 0) return undefined;
+    const decision = this.#tryOn(value);
+    if (decision?.before === undefined) return undefined;
+    if (!isFarFromOverflow(change, counterLimits, decision.before, decision.row)) return undefined;
+    return decision.writes.find(({ key }) => key === this.keys[0])?.value ?? undefined;
+  }
+
+  /** Returns undefined unless the change would succeed on a row with this value. */
+  #tryOn(value: Uint8Array): Decision | undefined {
     const key = must(this.keys[0]);
-    if (wantedOf(key, value, this.#compiled.fence).length > 0) return false;
+    if (wantedOf(key, value, this.#compiled.fence).length > 0) return undefined;
     try {
       const decision = this.#compiled.changed({ key, value }, null, this.#args);
-      if (!isPromise(decision)) return decision !== undefined && fitsOneRequest(decision);
+      if (!isPromise(decision)) return decision && fitsOneRequest(decision) ? decision : undefined;
       abandon(decision);
-      return false;
     } catch (error) {
-      return !(error instanceof NeedsLargeValues) && failed(error);
+      if (!(error instanceof NeedsLargeValues)) failed(error);
     }
+    return undefined;
   }
 
   encode(leader: NodeId | undefined): Uint8Array | undefined {

@@ -60,6 +60,7 @@ import {
   writeKeepingValues,
 } from '../exec/tables/needed-values.ts';
 import { NeedsLargeValues } from '../types/unfetched-value.ts';
+import { type CounterLimits, counterLimitsOf } from './increments.ts';
 
 /**
  * A change of at most one row of a table, as data. The column ids in its expressions are slots: the table's columns,
@@ -160,6 +161,7 @@ export class CompiledChange {
   readonly returning: SlotExpressions;
   readonly triggers: readonly TriggerDescriptor[];
   readonly #set: SlotExpressions;
+  #counterLimits: CounterLimits | undefined | null = null;
   readonly #assignedOrdinals: readonly number[];
   readonly #arbiters: ReadonlySet<number> | undefined;
   readonly #checks: readonly TableCheck[];
@@ -448,6 +450,13 @@ export class CompiledChange {
     return values instanceof Promise
       ? values.then(this.#assigned.bind(this, found))
       : this.#assigned(found, values);
+  }
+
+  /** Only for a change whose assignments commute. */
+  get counterLimits(): CounterLimits | undefined {
+    if (this.#counterLimits === null)
+      this.#counterLimits = counterLimitsOf(this.table, this.change);
+    return this.#counterLimits;
   }
 
   #assigned(found: FoundRow, values: Row): MaybePromise<Decision | undefined> {

@@ -88,6 +88,7 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'TXN-60': 'pipeline-waits.test.ts',
   'TXN-61': 'added-columns.test.ts',
   'TXN-62': 'view-readers.test.ts',
+  'TXN-63': 'seals.test.ts',
   'TXN-48': 'copies.test.ts',
   'TXN-48 order': 'copies.test.ts',
   'XID-1': 'transaction-ids.test.ts',

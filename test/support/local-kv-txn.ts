@@ -386,6 +386,14 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return false;
   }
 
+  seal(): void {
+    // Its commit validates, as in a block that asks for SERIALIZABLE.
+  }
+
+  noteCommit(): void {
+    // It has no seals.
+  }
+
   confirmLocks(): void {
     // No lock is optimistic.
   }

@@ -163,6 +163,9 @@ export function requestWords(
       return `unlock ${list(request.keys.map(itemOf))}`;
     case 'reserve':
       return request.claims.map(claimWords).join(', ') || 'give up the reservations';
+    case 'seal':
+      return request.isCommit ? 'wait for seals' : 'seal';
+    case 'unseal':
     case 'idle':
     case 'progress':
     case 'stage':
@@ -196,6 +199,8 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
       return `lock refused: ${reply.reason}`;
     case 'reserved':
       return 'reserved';
+    case 'sealed':
+      return reply.outcome;
     case 'revalidated':
       return reply.isUnchanged ? 'yes' : 'no';
     case 'prepared':
@@ -238,6 +243,7 @@ const REASONS = {
   tableLock: 'a table is locked',
   lockLost: 'the lock was lost',
   reserved: 'a row is reserved',
+  sealed: 'a read is sealed',
   late: 'a read lease has ended',
   moved: 'the keys have moved to another range',
   unknown: 'the attempt is too old',

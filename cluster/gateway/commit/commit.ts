@@ -10,6 +10,7 @@
  *   a large commit was aborted without a conflict  repeat, which is cheaper than running the statements again
  *   the proof of an advisory lock is missing       read it, and repeat if it exists (ADVISORY-4)
  *   a written key is reserved                      repeat when the holder has ended (TXN-22)
+ *   a read of a written key is sealed              the same (TXN-63)
  *   a read lease has ended                         ask all ranges for their votes (TXN-38)
  *   an assumption may be wrong                     confirm it (assumptions.ts)
  *   a table is locked                              wait in its queue, and repeat (TXN-49)
@@ -38,6 +39,7 @@ import type { AttemptingTxn } from './attempt.ts';
 import type { TxnReservations } from '../reservations/txn-reservations.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 
 type Txn = {
   readonly footprint: Pick<
@@ -47,8 +49,11 @@ type Txn = {
   readonly reservations: Pick<TxnReservations, 'waitToWrite'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   mayBackdate(): boolean;
+  readonly hasSeals: boolean;
+  readonly isSealedCommit: boolean;
+  clearCommit(): Promise<void>;
   waitInCommit(wait: () => Promise<unknown>): Promise<void>;
-} & TxnContext<'ids' | 'hlc'> &
+} & TxnContext<'ids' | 'hlc' | 'version'> &
   AttemptingTxn &
   RevalidatingTxn;
 
@@ -70,6 +75,8 @@ const PARTS_WITHIN_HORIZON = threshold('commit.PARTS_WITHIN_HORIZON', 120, 8);
 interface History {
   readonly refusals: Refusal['reason'][];
   mayUseLeases: boolean;
+  /** True once the commit has waited for the seals of other transactions. */
+  isCleared: boolean;
   /** An attempt whose age the next one keeps. */
   blocked: AttemptId | undefined;
   backdated: Refusal | undefined;
@@ -79,6 +86,7 @@ interface History {
 const NO_HISTORY: History = {
   refusals: [],
   mayUseLeases: true,
+  isCleared: false,
   blocked: undefined,
   backdated: undefined,
 };
@@ -86,6 +94,11 @@ const NO_HISTORY: History = {
 /** Resolves to the commit timestamp. Throws `conflict`, `ambiguous`, `unavailable` or `overloaded`. */
 export async function commitWrites(txn: Txn): Promise<Timestamp> {
   const { footprint, services } = txn;
+  // A leader knows only the spans of a large commit's parts, and they may cover more than its seals do.
+  const isCleared = footprint.writes.isLarge && txn.hasSeals;
+  if (isCleared) await txn.waitInCommit(() => txn.clearCommit());
+  const ignoresSeals =
+    txn.options.skipsRowLocks === true && services.version.current >= SAFE_DEFAULTS_VERSION;
   for (let history = NO_HISTORY; ;) {
     if (footprint.presumed !== undefined) await footprint.presumed.beforeAttempt();
     const confirming = footprint.unconfirmed?.beforeAttempt(services.router, footprint.writes);
@@ -96,7 +109,8 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     const attemptId = blocked === undefined ? newAttemptId(txn) : services.ids.sameAgeAs(blocked);
     const commitAt = backdated?.backdateTo;
     const mayBackdate = commitAt !== undefined || txn.mayBackdate();
-    const plan = { attemptId, lockedKeys, mayUseLeases, mayBackdate, commitAt };
+    const passesSeals = isCleared || history.isCleared || ignoresSeals;
+    const plan = { attemptId, lockedKeys, mayUseLeases, passesSeals, mayBackdate, commitAt };
     const result = await admit(txn, plan);
     if (typeof result === 'number') return result;
     if (history === NO_HISTORY) history = { ...history, refusals: [] };
@@ -142,7 +156,14 @@ async function applyRemedy(
       history.blocked = undefined;
   } else if (reason === 'reserved') {
     await txn.aborting;
-    await txn.waitInCommit(() => txn.reservations.waitToWrite(must(refusal.key), isLarge));
+    await txn.waitInCommit(() =>
+      txn.reservations.waitToWrite(must(refusal.key), isLarge, txn.isSealedCommit),
+    );
+  } else if (reason === 'sealed') {
+    reached('commit: waited for a seal');
+    await txn.aborting;
+    await txn.waitInCommit(() => txn.clearCommit());
+    history.isCleared = true;
   } else if (reason === 'lease') {
     reached('read lease: ended before the commit');
     await txn.aborting;

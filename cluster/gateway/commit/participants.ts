@@ -54,6 +54,7 @@ export interface AttemptPlan extends Pick<
   /** The result of `Footprint.unwrittenLocks`. */
   readonly lockedKeys: readonly Key[];
   readonly mayUseLeases: boolean;
+  readonly passesSeals: boolean;
 }
 
 export class Participants {
@@ -177,6 +178,7 @@ export class Participants {
       ledIn: undefined,
       wholeRows: footprint.reads.wholeRows(),
       rightsTs: undefined,
+      passesSeals: this.#plan.passesSeals || undefined,
     };
     const participant = { range, prepare };
     if (this.list.length > 0) (this.#others ??= new Map()).set(range, participant);

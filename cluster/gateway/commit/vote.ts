@@ -36,6 +36,8 @@ const REASONS = [
   'conflict',
   /** Another transaction has reserved `key` (TXN-22). */
   'reserved',
+  /** Another transaction has sealed a read that the commit would invalidate (TXN-63). */
+  'sealed',
   /** Another transaction has locked the schema fence `key` (TXN-49). */
   'tableLock',
   /** The timestamp would be above a read lease on which the attempt relies (TXN-38). */
@@ -201,6 +203,8 @@ function refusalOf({ router, recovery }: VotingTxn['services'], reply: RefusedRe
       return refusal('program');
     case 'reserved':
       return { kind: 'refused', reason: 'reserved', key: reply.changedKey };
+    case 'sealed':
+      return refusal('sealed');
     case 'late':
       return refusal('lease');
     case 'tableLock':

@@ -8,7 +8,7 @@
  * enforces the constraints with or without it. So COMMIT does not verify its grant, and it adds no participant.
  *
  * A statement waits for the lock if a savepoint could catch its error. Most others only cast the request, or in
- * autocommit mode send none, and the prepare checks the lock like an optimistic one (TXN-34).
+ * autocommit mode send none, and a seal or the prepare checks the lock like an optimistic one (TXN-34).
  */
 import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -31,6 +31,7 @@ import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { Values } from '../reads/known-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { AssumedLocks } from '../seals/txn-seals.ts';
 
 type Txn = TxnContext<'shortcuts' | 'router' | 'contention'> & {
   readonly snapshot: SnapshotView;
@@ -58,7 +59,7 @@ interface Unconfirmed extends RowLock {
   readonly timeoutMs: number;
 }
 
-export class ConstraintLocks implements Assumptions {
+export class ConstraintLocks implements Assumptions, AssumedLocks {
   /** Whether COMMIT has had to wait for a lock that its statement did not wait for. */
   hasMissedWait = false;
   readonly #services: Txn['services'];
@@ -80,6 +81,28 @@ export class ConstraintLocks implements Assumptions {
 
   mayHaveCaused({ key }: Refusal): boolean {
     return key !== undefined && this.#unconfirmed.has(key);
+  }
+
+  /** Leaves out the locks of deferred constraints, which have not been requested. */
+  get unconfirmed(): readonly Unconfirmed[] {
+    const { locks } = this.#txn.footprint.grants;
+    return [...this.#unconfirmed.values()].filter(({ key, strength }) =>
+      includes(locks.get(key), strength),
+    );
+  }
+
+  noteGranted(locks: readonly RowLock[]): void {
+    for (const { key, strength } of locks)
+      if (this.#unconfirmed.delete(key)) (this.#granted ??= new Map()).set(key, strength);
+  }
+
+  async takeAll(): Promise<void> {
+    for (const lock of this.unconfirmed) {
+      const { key, strength, timeoutMs } = lock;
+      if (strength === 'update') await this.#lockExclusively([key], timeoutMs);
+      else await this.#request([key], { strength, timeoutMs, wait: 'block' });
+      this.noteGranted([lock]);
+    }
   }
 
   /** Implements `KvTxn.lockConstraintKeys`. */

@@ -16,7 +16,9 @@
  * checked too, since one of its members will probably fail at its commit. A cycle through a turn aborts
  * nothing: the waiter continues without the turn, whose holder is waiting for it (TXN-45).
  *
- * Each round also looks for waiters whose blockers are idle (idle-blockers.ts).
+ * Nor does a cycle through a seal abort anything. A member that is inside a statement releases its seals (TXN-63).
+ *
+ * Each round also looks for waiters whose blockers are idle (idle-blockers.ts, idle-holders.ts).
  *
  * A workload that has formed one cycle usually forms more, and is blocked until each is found. After a cycle, rounds
  * are therefore frequent at first. They slow down while no further one appears, because their messages take CPU time
@@ -43,6 +45,8 @@ import type { Transport } from '../../transport/transport.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { Trace } from '../../../base/trace.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
+import { IdleHolders } from '../seals/idle-holders.ts';
+import { SEAL_WAIT } from '../../protocol/seals.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
@@ -92,6 +96,7 @@ export class DeadlockDetector {
   /** The newest report of each gateway that has waiters, including this gateway. */
   readonly #reports = new Map<NodeId, { readonly report: WaitReport; readonly atMs: number }>();
   readonly #idleBlockers: IdleBlockers;
+  readonly #idleHolders: IdleHolders;
   #isSweeping = false;
   /** Whether a leader has answered since the last report. */
   #hasNewReplies = false;
@@ -106,6 +111,7 @@ export class DeadlockDetector {
     this.#ports = ports;
     this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);
     this.#idleBlockers = new IdleBlockers(ports.transport, ports.census, this.#waiters);
+    this.#idleHolders = new IdleHolders(ports.transport, ports.census, this.#waiters);
     ports.transport.register(MESSAGES.deadlockWaits, (body) => this.#onReport(body));
     ports.transport.register(MESSAGES.deadlockConfirm, (body) => void this.#confirm(body));
   }
@@ -194,6 +200,7 @@ export class DeadlockDetector {
     for (const gateway of peers())
       this.#ports.transport.cast(gateway, MESSAGES.deadlockWaits, report);
     this.#onReport(report);
+    void this.#idleHolders.check();
     void this.#idleBlockers.check(this.#newestReports()).then((hasGivenUp) => {
       if (hasGivenUp)
         this.#expectsIdleUntilMs = this.#ports.env.clock.monotonicMs() + EXPECTS_IDLE_MS;
@@ -239,22 +246,27 @@ export class DeadlockDetector {
   }
 
   /** Starts to break a cycle if its victim waits at this gateway. So only one gateway handles each cycle. */
-  #break(cycle: Cycle, nowMs: number): void {
+  #break({ members: cycle, remedy, hasSealWait }: Cycle, nowMs: number): void {
     const victim = must(cycle[0]);
     const waiter = this.#waiters.toward(victim, cycle[1] ?? victim);
     if (waiter?.holders === undefined) return;
-    const { isForReservation, number: wait } = waiter;
-    const reservationCycle = isForReservation ? cycle : undefined;
+    const { number: wait } = waiter;
+    // The victim's wait has changed since its report.
+    const mayPass = waiter.isForReservation && waiter.harm !== SEAL_WAIT;
+    if (remedy !== 'unseal' && mayPass !== (remedy === 'pass')) return;
+    const reservationCycle = remedy === 'abort' ? undefined : cycle;
     if (reservationCycle?.join() === waiter.reservationCycle?.join()) {
       if (waiter.confirmingUntilMs > nowMs) return;
       // The cycle has outlasted its check. A wait for a reservation ends without a further confirmation.
-      if (isForReservation && !waiter.isForTurn) {
+      if (remedy === 'pass' && !waiter.isForTurn) {
         this.#waiters.leaveCycle(waiter);
         return;
       }
     }
     waiter.reservationCycle = reservationCycle;
+    waiter.remedy = remedy;
     waiter.confirmingUntilMs = nowMs + CONFIRM_MS + cycle.length * CONFIRM_MEMBER_MS;
+    const isForReservation = remedy !== 'abort' || hasSealWait;
     void this.#confirm({ rest: [...cycle, victim], length: cycle.length, wait, isForReservation });
   }
 
@@ -273,7 +285,7 @@ export class DeadlockDetector {
     if (waiter === undefined) return;
     if (next === undefined) {
       if (waiter.reservationCycle !== undefined) this.#waiters.leaveCycle(waiter);
-      else if (!isForReservation) this.#abort(waiter, length);
+      else if (waiter.remedy === 'abort') this.#abort(waiter, length);
     } else if ((await this.#waiters.blockersOf(waiter, isForReservation)).includes(next)) {
       const confirmation: Confirmation = { rest, length, wait, isForReservation };
       if (txnNode(next) === this.#ports.self) void this.#confirm(confirmation);
@@ -290,10 +302,15 @@ export class DeadlockDetector {
 
 /** TXN-46: a leader reports a wait with its reply, which an interrupted request does not get. */
 function traceInterrupted(trace: Trace, waiter: Waiter): void {
-  const { cycleHolders, holders = cycleHolders, isForReservation, isForTurn } = waiter;
+  const { cycleHolders, holders = cycleHolders, isForReservation, isForTurn, harm } = waiter;
   if (holders === undefined) return;
   const event = trace.add({
-    name: isForReservation && !isForTurn ? 'reservation wait' : 'lock wait',
+    name:
+      !isForReservation || isForTurn
+        ? 'lock wait'
+        : harm === SEAL_WAIT
+          ? 'seal wait'
+          : 'reservation wait',
     startMs: waiter.sinceMs,
     detail: cycleHolders === undefined ? 'canceled' : 'ended to break a cycle',
   });

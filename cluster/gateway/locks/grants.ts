@@ -94,11 +94,19 @@ const NO_TABLES: readonly number[] = [];
 const NO_DOWNGRADES: readonly Downgrade[] = [];
 const NO_LOCKS: ReadonlyMap<Key, LockStrength> = new Map();
 
+/** What the deadlock detector needs of a transaction's seals (TXN-63). */
+export interface HeldSeals {
+  readonly isCommitting: boolean;
+  /** Releases the seals, because they are part of a cycle of waits. */
+  leaveCycle(): void;
+}
+
 export class Grants {
   readonly txnId: TxnId;
   readonly group: LockGroup | undefined;
   /** Set once the transaction requests reservations, which another range can inherit too. */
   reservations: { noteHeldAt(rangeId: number): void } | undefined;
+  seals: HeldSeals | undefined;
   readonly #services: GrantPorts;
   #isInCensus = false;
   #grants = NO_GRANTS;
@@ -232,6 +240,11 @@ export class Grants {
       this.#keyBytes += key.length;
     }
     for (const { key } of strengthened) known.set(key, strength);
+  }
+
+  /** Records a seal before it is sent, so that its range gets a release. */
+  noteSealRequest(rangeId: number): void {
+    this.#addRange(rangeId);
   }
 
   get rangeIds(): readonly number[] {

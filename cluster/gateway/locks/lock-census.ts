@@ -17,6 +17,7 @@ import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { HeldSeals } from './grants.ts';
 
 /** The maximum number of transactions in one census message. The rest are checked once these have ended. */
 const TXNS_MAX = threshold('lock-census.TXNS_MAX', 1000, 1);
@@ -31,6 +32,7 @@ interface CensusPorts {
 /** What the census needs of `Grants`. */
 interface Holder {
   readonly group: LockGroup | undefined;
+  readonly seals?: HeldSeals | undefined;
   noteHeldAt(rangeId: number): void;
 }
 
@@ -60,6 +62,11 @@ export class LockCensus {
   groupOf(txnId: TxnId): LockGroup | undefined {
     const owner = this.#txns.get(txnId);
     return owner instanceof Cancellation ? undefined : owner?.group;
+  }
+
+  sealsOf(txnId: TxnId): HeldSeals | undefined {
+    const owner = this.#txns.get(txnId);
+    return owner instanceof Cancellation ? undefined : owner?.seals;
   }
 
   txnIds(): Iterable<TxnId> {

@@ -13,7 +13,13 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { LockOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockRequest, ReserveRequest, Unrouted, LockGrant } from '../../protocol/requests.ts';
+import type {
+  LockRequest,
+  ReserveRequest,
+  SealRequest,
+  Unrouted,
+  LockGrant,
+} from '../../protocol/requests.ts';
 import type { LockRefusedReply, LockedReply, RangeReply } from '../../protocol/replies.ts';
 import type { LockClientRequest, WatchedRequest } from '../../protocol/request-traits.ts';
 import { performWait } from '../../../base/waits.ts';
@@ -180,6 +186,11 @@ export class LockClient {
     return this.#send(range, request);
   }
 
+  /** Requests a seal (TXN-63), which can wait too. */
+  seal(range: RangeDescriptor, request: Unrouted<SealRequest>): MaybePromise<RangeReply> {
+    return this.#send(range, request);
+  }
+
   #send(
     descriptor: RangeDescriptor,
     request: WatchedRequest,
@@ -238,7 +249,8 @@ export class LockClient {
     };
     return sent.then(end, (error: unknown) => {
       end(undefined);
-      if (request.kind === 'lock') grants.noteUnanswered();
+      if (request.kind !== 'reserve') grants.noteUnanswered();
+      if (why instanceof KvError) throw why;
       if (why === 'deadlock') {
         if (grants.group?.isWaitingForTurn !== true) services.env.counters.deadlocks++;
         this.#owner.noteAborted();

@@ -22,6 +22,9 @@ import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 import type { LockGroup } from '../../../base/lock-group.ts';
 import type { SendResult } from '../routing/range-sender.ts';
+import type { KvError } from '../../../base/kv/kv-errors.ts';
+import { SEAL_WAIT } from '../../protocol/seals.ts';
+import type { Remedy } from './wait-graph.ts';
 
 /** The delay before a wait is first checked with the leader. Most waits end sooner, and cause no message. */
 const FIRST_CHECK_MS = 100;
@@ -39,9 +42,9 @@ export interface WaitingTxn {
   readonly group: LockGroup | undefined;
 }
 
-type Census = Pick<LockCensus, 'groupOf' | 'txnIds'>;
+type Census = Pick<LockCensus, 'groupOf' | 'sealsOf' | 'txnIds'>;
 
-export type WaitEnd = 'deadlock' | 'lost';
+export type WaitEnd = 'deadlock' | 'lost' | KvError;
 
 export interface Waiter {
   readonly txnId: TxnId;
@@ -71,6 +74,8 @@ export interface Waiter {
   confirmingUntilMs: number;
   /** The cycle that was last sent for confirmation, if the waiter was waiting for a reservation then. */
   reservationCycle: readonly TxnId[] | undefined;
+  /** How the cycle that was last sent for confirmation ends. */
+  remedy: Remedy | undefined;
   /** The holders at the time when the detector ended the wait to break a cycle. */
   cycleHolders: readonly TxnId[] | undefined;
 }
@@ -125,6 +130,7 @@ export class LockWaiters {
       harm: undefined,
       confirmingUntilMs: 0,
       reservationCycle: undefined,
+      remedy: undefined,
       cycleHolders: undefined,
     };
     this.#waiters.set(waiter.number, waiter);
@@ -169,6 +175,10 @@ export class LockWaiters {
     return [...this.#waiters.values()].filter(
       ({ holders, group }) => holders !== undefined && (group?.idleness?.listeners.size ?? 0) > 0,
     );
+  }
+
+  forSeals(): Waiter[] {
+    return [...this.#waiters.values()].filter(({ harm }) => harm === SEAL_WAIT);
   }
 
   /** Returns whether any waiter is due to be checked with its leader, or has waited for `waitedMs`. */
@@ -228,12 +238,13 @@ export class LockWaiters {
     );
   }
 
-  /** Ends the waiter's wait for the turn or the reservations that lead into its `reservationCycle`. */
+  /** Ends the waiter's wait for the turn or the reservations that lead into its `reservationCycle`, or its seals. */
   leaveCycle(waiter: Waiter): void {
     const [awaited, next = waiter.txnId] = must(waiter.reservationCycle);
     // The cycle may pass through an advisory lock that the session would keep after an abort.
     const mustWin = awaited !== waiter.txnId && waiter.group?.hasSessionLocks?.() === true;
-    if (waiter.isForTurn) this.interrupt(waiter);
+    if (waiter.remedy === 'unseal') this.#census.sealsOf(must(awaited))?.leaveCycle();
+    else if (waiter.isForTurn) this.interrupt(waiter);
     else void this.#requestBlockers(waiter, { inCycleWith: next, mustWin });
     // Another blocker in the queue may lead into the same cycle, which then needs its own confirmation at once.
     waiter.holders = waiter.reservationCycle = undefined;
@@ -283,7 +294,11 @@ export class LockWaiters {
     for (const id of isWaiting ? this.#census.txnIds() : []) {
       for (const { txnId } of this.of(id)) if (txnId !== id) aliases.push([id, txnId]);
     }
-    return { waits, reservationWaits, aliases };
+    const committing = [...this.#waiters.values()].flatMap(({ txnId }) =>
+      this.#census.sealsOf(txnId)?.isCommitting === true ? txnId : [],
+    );
+    if (committing.length === 0) return { waits, reservationWaits, aliases };
+    return { waits, reservationWaits, aliases, committing };
   }
 }
 

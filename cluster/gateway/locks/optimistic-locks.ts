@@ -3,8 +3,8 @@
  * writes to an uncontended table reads its rows from the snapshot, casts a `tryLock` request, and continues. The
  * prepare then checks the locks, and validates the rows like any other read.
  *
- * A transaction *confirms* its optimistic locks before it waits for any other lock, before a replay, and when a prepare
- * is refused because of one. That takes one round trip, and turns them into ordinary locks. If one is not available,
+ * A transaction *confirms* its optimistic locks with a seal, before it waits for any other lock, before a replay, and
+ * when a prepare is refused because of one. That takes one round trip, and turns them into ordinary locks. If one is not available,
  * the transaction releases that lock and the later ones, and waits for them in statement order. So transactions that
  * lock rows in the same order still cannot deadlock.
  *
@@ -20,7 +20,7 @@ import type { LockOptions, TableFence, KvMark } from '../../../base/kv/kv-txn.ts
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { RowLock, TryLockRequest } from '../../protocol/requests.ts';
+import type { LockGrant, RowLock, TryLockRequest } from '../../protocol/requests.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
@@ -35,6 +35,7 @@ import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { LockRequests } from './lock-client.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { AssumedLocks } from '../seals/txn-seals.ts';
 
 export type OptimisticTxn = TxnContext<
   'self' | 'env' | 'shortcuts' | 'router' | 'replicas' | 'contention'
@@ -48,6 +49,8 @@ export type OptimisticTxn = TxnContext<
   readonly beganMs: number;
   readonly sightingsAtBegin: number;
   readonly avoidance: { readonly reservesAll: boolean };
+  /** True if the running statement ends with a seal, which carries its lock requests. */
+  readonly willSeal: boolean;
   mayCatchErrors(): boolean;
 };
 
@@ -59,13 +62,14 @@ const OPTIMISTIC_LOCKS_MAX = threshold('optimistic-locks.OPTIMISTIC_LOCKS_MAX', 
  */
 const OPTIMISTIC_AGE_MAX_MS = 1000;
 const NO_TABLES: readonly number[] = [];
+const NO_LOCKS: readonly RowLock[] = [];
 
 interface Unconfirmed extends RowLock {
   readonly table: TableFence;
   readonly isClaim: boolean;
 }
 
-export class OptimisticLocks implements Assumptions {
+export class OptimisticLocks implements Assumptions, AssumedLocks {
   readonly #services: OptimisticTxn['services'];
   readonly #txn: OptimisticTxn;
   readonly #locks: LockRequests;
@@ -201,6 +205,7 @@ export class OptimisticLocks implements Assumptions {
       }
       env.counters.locksOptimistic += locks.length;
       if (router.leaderOf(range.rangeId) !== self) {
+        if (this.#txn.willSeal) continue;
         this.#hasCast = true;
         router.cast(request);
       } else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.length);
@@ -210,8 +215,27 @@ export class OptimisticLocks implements Assumptions {
 
   /** Requests locks without waiting. The caller must pass them to the prepare. */
   cast(all: readonly RowLock[]): void {
-    for (const { range, items: locks } of this.#byRange(all))
-      this.#services.router.cast(this.#requestFor(range, locks, false));
+    for (const { range, items: locks } of this.#byRange(all)) {
+      const request = this.#requestFor(range, locks, false);
+      if (!this.#txn.willSeal) this.#services.router.cast(request);
+    }
+  }
+
+  get unconfirmed(): readonly RowLock[] {
+    return this.#unconfirmed === undefined ? NO_LOCKS : [...this.#unconfirmed.values()];
+  }
+
+  noteGranted(locks: readonly RowLock[], grant: LockGrant, range: RangeDescriptor): void {
+    for (const { key } of locks) {
+      if (!this.has(key)) continue;
+      this.#txn.footprint.grants.keep(grant, range, { keys: [key], fenceLocks: NO_TABLES });
+      this.#remove(key);
+    }
+  }
+
+  /** Reports that a seal has found a newer version of a row that the transaction has locked. */
+  noteChanged(tableId: number): void {
+    if (this.#tables.includes(tableId)) this.#noteFailure(tableId);
   }
 
   /**

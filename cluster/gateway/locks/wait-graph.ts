@@ -3,9 +3,26 @@ import { must } from '../../../base/assert.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
 import type { HolderState, WaitReport } from '../../protocol/bodies/locks.ts';
+import { HARMS } from '../../protocol/reservations.ts';
+import { SEAL_WAIT } from '../../protocol/seals.ts';
 
-/** Each transaction waits for the next, and the last for the first. The first is the victim. */
-export type Cycle = readonly TxnId[];
+/**
+ * What happens to the victim of a cycle. With `pass`, it stops waiting for a reservation, a turn or its place in a
+ * queue. With `unseal`, it releases its seals and goes on waiting (TXN-63).
+ */
+export type Remedy = 'pass' | 'unseal' | 'abort';
+
+export interface Cycle {
+  /** Each transaction waits for the next, and the last for the first. The first is the victim. */
+  readonly members: readonly TxnId[];
+  readonly remedy: Remedy;
+  readonly hasSealWait: boolean;
+}
+
+/** The harms of the other remedies, beside those of `HARMS`. A sealed COMMIT is the last resort. */
+const UNSEAL_HARM = HARMS.indexOf('younger commits') - 0.5;
+const ABORT_HARM = HARMS.length;
+const COMMIT_HARM = 2 * HARMS.length;
 
 interface Wait {
   /** The id under which the transaction waits. If it also holds the awaited lock, it does not wait for itself. */
@@ -13,6 +30,8 @@ interface Wait {
   readonly holders: readonly TxnId[];
   readonly isForReservation: boolean;
   readonly harm: number | undefined;
+  /** True for a sealed block in its COMMIT. */
+  readonly isCommitting: boolean;
 }
 
 /** The waits that keep each transaction from releasing its locks. The waiters of one lock share its `holders`. */
@@ -60,23 +79,43 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
         continue;
       }
       const members = path.slice(depth).map(({ id }) => id);
-      const at = members.indexOf(victimOf(path.slice(depth), graph));
-      cycles.push([...members.slice(at), ...members.slice(0, at)]);
+      const edges = path.slice(depth).map(({ id, at }) => must(graph.get(id)?.[at]));
+      const { at, remedy } = victimOf(members, edges);
+      const hasSealWait = edges.some(({ harm }) => harm === SEAL_WAIT);
+      cycles.push({
+        members: [...members.slice(at), ...members.slice(0, at)],
+        remedy,
+        hasSealWait,
+      });
       leaveFrom(depth + at);
     }
   }
   return cycles;
 }
 
-/** Prefers a waiter for a reservation or a turn, then the least harm, and then the youngest. */
-function victimOf(steps: readonly Step[], graph: Graph): TxnId {
-  const waits = new Map(steps.map(({ id, at }) => [id, must(graph.get(id)?.[at])]));
-  const members = [...waits.keys()];
-  const reserving = members.filter((id) => must(waits.get(id)).isForReservation);
-  if (reserving.length === 0) return youngestOf(members);
-  const harms = reserving.map((id) => must(must(waits.get(id)).harm));
-  const least = Math.min(...harms);
-  return youngestOf(reserving.filter((_, index) => harms[index] === least));
+interface Choice {
+  readonly id: TxnId;
+  /** The member's position in the cycle. */
+  readonly at: number;
+  readonly remedy: Remedy;
+  readonly harm: number;
+}
+
+/** Chooses the remedy with the least harm, and then the youngest member. Transaction ids sort by start time. */
+function victimOf(members: readonly TxnId[], waits: readonly Wait[]): Choice {
+  const choices = members.flatMap((id, at): Choice[] => {
+    const { isForReservation, harm, isCommitting } = must(waits[at]);
+    const extra = isCommitting ? COMMIT_HARM : 0;
+    const own: Choice =
+      isForReservation && harm !== SEAL_WAIT
+        ? { id, at, remedy: 'pass', harm: must(harm) }
+        : { id, at, remedy: 'abort', harm: ABORT_HARM + extra };
+    if (must(waits.at(at - 1)).harm !== SEAL_WAIT) return [own];
+    return [own, { id, at, remedy: 'unseal', harm: UNSEAL_HARM + extra }];
+  });
+  return choices.reduce((best, each) =>
+    each.harm < best.harm || (each.harm === best.harm && each.id > best.id) ? each : best,
+  );
 }
 
 export function hasWaits({ waits, reservationWaits }: WaitReport): boolean {
@@ -90,11 +129,6 @@ export function countWaiters(reports: readonly WaitReport[]): number {
     for (const { waiters } of reservationWaits) count += waiters.length;
   }
   return count;
-}
-
-/** Returns the youngest transaction. Transaction ids sort by start time. */
-export function youngestOf<T extends string>(ids: readonly T[]): T {
-  return ids.reduce((youngest, id) => (id > youngest ? id : youngest));
 }
 
 /** Returns the transactions that `waiters` wait for, directly or through others. */
@@ -144,18 +178,28 @@ export function blockerIdleTimes(graph: Graph, states: readonly HolderState[]): 
 
 export function graphOf(reports: Iterable<WaitReport>): Map<TxnId, readonly Wait[]> {
   const graph = new Map<TxnId, readonly Wait[]>();
-  const add = (waits: readonly LockWaits[], isForReservation: boolean): void => {
+  const add = (
+    waits: readonly LockWaits[],
+    isForReservation: boolean,
+    committing: ReadonlySet<TxnId>,
+  ): void => {
     for (const { waiters, holders, harm } of waits) {
       for (const waitsAs of waiters) {
-        const wait: Wait = { waitsAs, holders, isForReservation, harm };
+        const wait: Wait = {
+          waitsAs,
+          holders,
+          isForReservation,
+          harm,
+          isCommitting: committing.has(waitsAs),
+        };
         const earlier = graph.get(waitsAs);
         graph.set(waitsAs, earlier === undefined ? [wait] : [...earlier, wait]);
       }
     }
   };
-  for (const { waits, reservationWaits, aliases } of reports) {
-    add(waits, false);
-    add(reservationWaits, true);
+  for (const { waits, reservationWaits, aliases, committing } of reports) {
+    add(waits, false, new Set(committing));
+    add(reservationWaits, true, new Set(committing));
     for (const [id, waitsAs] of aliases) {
       const own = graph.get(waitsAs);
       if (own !== undefined) graph.set(id, (graph.get(id) ?? []).concat(own));

@@ -8,6 +8,9 @@
  * statement that accesses the same table first *flushes* the table's deferred programs, which runs them as ordinary
  * statements.
  *
+ * A sealed block defers only an *increment*, which no concurrent increment can make fail. Its seal keeps out all other
+ * writers of the row (TXN-63).
+ *
  * Updates of uncontended tables are not deferred, because some applications rely on an UPDATE blocking other writers.
  * In a transaction that spans ranges, the range of the programs votes last (attempt.ts).
  *
@@ -31,6 +34,7 @@ import type { ReadSet } from '../reads/read-set.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 import type { TxnFences } from '../txn-fences.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { Increment } from '../../protocol/seals.ts';
 
 export type DeferringTxn = TxnContext<'env' | 'router' | 'replicas' | 'contention'> &
   RowTxn & {
@@ -53,6 +57,8 @@ interface Deferred extends DeferredProgram {
   /** The program's sequence number among the transaction's writes. */
   readonly seq: number;
   readonly program: DeferrableProgram;
+  /** Set in a sealed block. */
+  readonly increment: Increment | undefined;
 }
 
 /** A deferred program that was flushed. `seq` is the transaction's write sequence number after the program ran. */
@@ -80,7 +86,7 @@ export class DeferredPrograms implements Assumptions {
   }
 
   /** The deferred programs in statement order. */
-  get list(): readonly DeferredProgram[] {
+  get list(): readonly (DeferredProgram & Pick<Deferred, 'increment'>)[] {
     return this.#list;
   }
 
@@ -122,19 +128,25 @@ export class DeferredPrograms implements Assumptions {
   }
 
   /** Returns false if the program's result cannot be predicted, or the transaction has already used its row. */
-  tryAdd(program: DeferrableProgram): boolean {
+  tryAdd(program: DeferrableProgram, isSealed: boolean): boolean {
     const { router, replicas, env } = this.#txn.services;
     const { reads, writes, fences } = this.#txn.footprint;
     const key = must(program.keys[0]);
     if (writes.get(key) !== undefined || reads.has(key) || this.has(key)) return false;
     const { rangeId } = router.find(key);
     const value = replicas.newestLocal(rangeId, key);
-    if (value === undefined || !program.wouldChange(value)) return false;
+    if (value === undefined) return false;
+    const after = isSealed ? program.tryIncrement(value) : undefined;
+    if (isSealed ? after === undefined : !program.wouldChange(value)) return false;
+    const increment = after && { key, before: value, after };
     const bytes = program.encode(router.leaderOf(rangeId));
     if (bytes === undefined || bytes.length > PROGRAM_BYTES_MAX.value) return false;
     if (fences.notePlanned(program.table, writes.seq)) reads.addTable(program.table.tableId);
     const seq = writes.takeSeq();
-    this.#list = [...this.#list, { key, seq, program, run: (txn) => program.run(txn), bytes }];
+    this.#list = [
+      ...this.#list,
+      { key, seq, program, increment, run: (txn) => program.run(txn), bytes },
+    ];
     env.counters.changesDeferred++;
     return true;
   }

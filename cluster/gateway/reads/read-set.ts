@@ -82,6 +82,8 @@ interface SkippingScan {
   /** Whether a later statement has continued the scan, as `FETCH` does. */
   isResumed: boolean;
   readonly statement: object | undefined;
+  /** True until the scan's reads change after a seal. */
+  isSealed: boolean;
 }
 
 const NO_TABLES: readonly number[] = [];
@@ -129,6 +131,11 @@ export class ReadSet {
   #hasRepeats = false;
   /** False if `predicateReadsAt` cannot find any. */
   hasPredicateReads = false;
+  /** The number of reads at the start of `#spans` that a seal protects (TXN-63), apart from those in `#widened`. */
+  #sealedCount = 0;
+  #widened: Read[] | undefined;
+  /** True if reads have been replaced since the last seal. The next one then covers them all again. */
+  isReplaced = false;
 
   readonly #isQuery: boolean;
 
@@ -184,8 +191,8 @@ export class ReadSet {
   addTable(tableId: number): void {
     const isNew = !this.tables.includes(tableId);
     if (isNew) this.tables = appended(this.tables, tableId);
-    if (!this.isReadingPast) this.pastTables?.delete(tableId);
-    else if (isNew) (this.pastTables ??= new Set()).add(tableId);
+    if (this.isReadingPast && isNew) (this.pastTables ??= new Set()).add(tableId);
+    if (!this.isReadingPast && this.pastTables?.delete(tableId) === true) this.forgetSeals();
   }
 
   /** Adds a point read. A key that is read with several filters has a read for each. */
@@ -194,7 +201,7 @@ export class ReadSet {
     if (filter?.candidates !== undefined && this.#addCandidates(pointSpan(key), filter)) return;
     const known = this.#points?.get(key);
     if (known !== undefined) {
-      if (filter === undefined) known.filter = undefined;
+      if (filter === undefined) this.#widen(known);
       if (known.filter === undefined || known.filter === filter) {
         this.#repeat(known, by);
         return;
@@ -211,6 +218,11 @@ export class ReadSet {
     const read: Read = { start: key, end: keyAfter(key), statement: this.#statement, filter, by };
     this.#points?.set(key, read);
     this.#add(read);
+  }
+
+  #widen(read: Read): void {
+    if (read.filter !== undefined && this.#sealedCount > 0) (this.#widened ??= []).push(read);
+    read.filter = undefined;
   }
 
   #repeat(read: Read, by: Read['by']): void {
@@ -358,6 +370,7 @@ export class ReadSet {
     const isNext =
       last?.end === span.start && last.statement === statement && last !== this.#marked;
     if (isNext && last.filter === filter && isRange(last)) {
+      this.#sealedCount = Math.min(this.#sealedCount, this.#spans.length - 1);
       this.#spans[this.#spans.length - 1] = { start: last.start, end: span.end, statement, filter };
       return;
     }
@@ -368,10 +381,17 @@ export class ReadSet {
   #addCandidates(span: Span, filter: ReadFilter): boolean {
     const candidates = must(filter.candidates);
     const known = this.#skipping?.get(candidates);
-    if (known !== undefined) known.isResumed ||= known.statement !== this.#statement;
-    else {
+    if (known !== undefined) {
+      known.isResumed ||= known.statement !== this.#statement;
+      known.isSealed = false;
+    } else {
       if (this.#candidateReads >= CANDIDATE_READS_MAX.value) return false;
-      const scan = { at: this.#count++, isResumed: false, statement: this.#statement };
+      const scan = {
+        at: this.#count++,
+        isResumed: false,
+        statement: this.#statement,
+        isSealed: false,
+      };
       (this.#skipping ??= new Map()).set(candidates, scan);
     }
     const { size } = candidates;
@@ -390,13 +410,15 @@ export class ReadSet {
   dropFiltersSince(count: number): void {
     this.#addBuffered();
     const scans = this.#skippingSince(count);
-    for (const [candidates, { at, isResumed }] of this.#skipping ?? []) {
-      if (at >= count || isResumed) candidates.dropFilters();
+    for (const [candidates, scan] of this.#skipping ?? []) {
+      if (scan.at < count && !scan.isResumed) continue;
+      candidates.dropFilters();
+      scan.isSealed = false;
     }
     const later = this.#count - count - scans.length;
     // A merge changes the order of the reads.
     const from = count < this.#mergedAt ? 0 : Math.max(0, this.#spans.length - later);
-    for (const read of this.#spans.slice(from)) read.filter = undefined;
+    for (const read of this.#spans.slice(from)) this.#widen(read);
   }
 
   /**
@@ -409,6 +431,7 @@ export class ReadSet {
     const scans = this.#skippingSince(count);
     const keep = this.#spans.length - (this.#count - count - scans.length);
     this.#count = count;
+    this.#sealedCount = Math.min(this.#sealedCount, Math.max(0, keep));
     for (const [candidates, scan] of scans) {
       if (within !== undefined) scan.at = this.#count++;
       else if (this.#skipping?.delete(candidates)) this.#candidateReads -= candidates.size;
@@ -439,6 +462,7 @@ export class ReadSet {
     this.#mergedAt = Math.max(this.#mergedAt, this.#count - laterCount);
     this.#spans = this.#spans.filter((read) => !isDropped(read));
     this.tables = this.tables.filter((id) => !tableIds.has(id));
+    this.forgetSeals();
     this.#points?.clear();
   }
 
@@ -477,6 +501,45 @@ export class ReadSet {
       return replacement;
     });
     this.#hasRepeats = true;
+    this.forgetSeals();
+  }
+
+  /**
+   * Returns the reads that the next seal must protect (TXN-63). That excludes the sources of a copy that reads the past,
+   * and fencing checks, which must not keep a lease from ending (COORD-3).
+   */
+  unsealed(): FilteredRead[] {
+    if (this.#bufferedCount > 0) this.#addBuffered();
+    let reads: FilteredRead[] = this.#spans.slice(this.#sealedCount);
+    if (this.#widened !== undefined) reads = reads.concat(this.#widened);
+    if (this.#hasRepeats) reads = [...new Set(reads)];
+    if (this.#skipping !== undefined)
+      for (const [candidates, { isSealed }] of this.#skipping)
+        if (!isSealed) reads = reads.concat(candidates.toValidate());
+    if (this.pastTables === undefined && this.#keptChecks === undefined) return reads;
+    return reads.filter((read) =>
+      isExistenceCheck(read)
+        ? this.#keptChecks?.has(read.start) !== true
+        : this.pastTables?.has(tableIdOf(read.start) ?? 0) !== true,
+    );
+  }
+
+  noteSealed(): void {
+    this.#sealedCount = this.#spans.length;
+    this.#widened = undefined;
+    this.isReplaced = false;
+    // A queue claim has no reads to seal until it loses its exemption.
+    if (this.#skipping !== undefined)
+      for (const [{ isClaim }, scan] of this.#skipping) scan.isSealed = !isClaim;
+  }
+
+  /** Makes the next seal cover all reads. */
+  forgetSeals(): void {
+    this.#sealedCount = 0;
+    this.#widened = undefined;
+    this.isReplaced = true;
+    if (this.#skipping !== undefined)
+      for (const scan of this.#skipping.values()) scan.isSealed = false;
   }
 
   has(key: Key): boolean {
@@ -565,6 +628,7 @@ export class ReadSet {
     this.#points?.clear();
     if (!keepsChecks) this.#existenceChecks = undefined;
     this.#mergedAt = this.#count;
+    this.forgetSeals();
   }
 }
 

@@ -38,6 +38,7 @@ export interface Granted {
 type Terms = Pick<ReserveRequest, 'timeoutMs' | 'waitMaxMs' | 'readTs' | 'reach'> & {
   /** If set, `waitMaxMs` limits all such requests of the statement together. Later ones are not sent. */
   readonly sharesWaitMax?: boolean;
+  readonly mustWin?: boolean;
 };
 
 /** A commit waits for an idle holder no longer than this, whatever that holder's own timeout is. */
@@ -60,10 +61,11 @@ export class ClaimSender {
   }
 
   /** Waits for the reservations at which a commit was refused. A leader knows only the spans of a large commit. */
-  async waitToWrite(key: Key, isLarge: boolean): Promise<void> {
+  async waitToWrite(key: Key, isLarge: boolean, isSealed: boolean): Promise<void> {
     const span = isLarge ? prefixSpan(indexPrefixOf(key) || key) : pointSpan(key);
     const claim = { mode: 'write', span, keys: isLarge ? [] : [key], filter: undefined } as const;
-    await this.send([claim], { ...OF_COMMIT, waitMaxMs: this.#txn.options.lockTimeoutMs?.() ?? 0 });
+    const waitMaxMs = isSealed ? 0 : (this.#txn.options.lockTimeoutMs?.() ?? 0);
+    await this.send([claim], { ...OF_COMMIT, waitMaxMs, mustWin: isSealed });
   }
 
   send(claims: readonly RowClaim[], terms: Terms): MaybePromise<Granted> {
@@ -86,7 +88,7 @@ export class ClaimSender {
         kind: 'reserve',
         txnId,
         claims: here,
-        action: 'queue',
+        action: terms.mustWin === true ? 'win' : 'queue',
         timeoutMs,
         waitMaxMs,
         readTs,

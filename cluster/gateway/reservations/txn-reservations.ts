@@ -278,8 +278,8 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   }
 
   /** Waits for the reservations at which a commit was refused. */
-  waitToWrite(key: Key, isLarge: boolean): Promise<void> {
-    return (this.#sender ??= new ClaimSender(this.#txn)).waitToWrite(key, isLarge);
+  waitToWrite(key: Key, isLarge: boolean, isSealed: boolean): Promise<void> {
+    return (this.#sender ??= new ClaimSender(this.#txn)).waitToWrite(key, isLarge, isSealed);
   }
 
   /* ---------- choosing and sending claims ---------- */

@@ -39,6 +39,7 @@ const REFUSALS: Record<RefusedReply['reason'], string> = {
   stagedLost: 'staged writes were lost',
   splitDue: 'a split is due',
   reserved: 'a row is reserved',
+  sealed: 'a read of a row is sealed',
   late: 'a read lease has ended',
   elsewhere: 'the row program must run at the gateway',
   needsBody: 'the leader has not cached the row program',
@@ -110,6 +111,8 @@ function describe(reply: RangeReply): string {
       return `refused: ${REFUSALS[reply.reason]}`;
     case 'revalidated':
       return reply.isUnchanged ? 'unchanged' : 'changed';
+    case 'sealed':
+      return reply.outcome;
     case 'vote':
       return reply.vote;
     default:
@@ -139,6 +142,11 @@ function keysOf(request: Unrouted): readonly Key[] {
       return [...request.keys, ...request.alsoRead];
     case 'reserve':
       return request.claims.map(({ span }) => span.start);
+    case 'seal': {
+      const { writes, keys, increments, reads, spans } = request.work;
+      const written = [...writes, ...increments].map(({ key }) => key);
+      return [...written, ...keys, ...[...spans, ...reads].map(({ start }) => start)];
+    }
     case 'tryLock':
       return request.locks.map(({ key }) => key);
     case 'scan':

@@ -29,6 +29,8 @@ import type { WriteSource } from './write-merge.ts';
 import { mergedChunks, mergedWrites } from './write-merge.ts';
 import { RunSource, WriteRun } from './write-run.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { WriteLog } from '../seals/write-log.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 
 /** The maximum number of indexes that have a tail (an open run for writes in key order). */
 const TAILS_MAX = threshold('write-buffer.TAILS_MAX', 8, 1);
@@ -67,6 +69,7 @@ export class WriteBuffer {
    * statements that each take a copy would otherwise leave one tiny run for each.
    */
   #wereTailsCut = false;
+  #log: WriteLog | undefined;
 
   constructor(room: SpillOptions) {
     this.#spill = room;
@@ -83,6 +86,16 @@ export class WriteBuffer {
    */
   takeSeq(): number {
     return ++this.seq;
+  }
+
+  /** Returns the log, and starts it if there is none. Earlier writes then count as made before every savepoint. */
+  startLog(): WriteLog {
+    if (this.#log !== undefined) return this.#log;
+    const log = (this.#log = new WriteLog());
+    if (this.isEmpty) return log;
+    for (const { key, value } of this.iterate({ start: KEY_MIN, end: KEY_MAX }))
+      log.add(key, value, 0);
+    return log;
   }
 
   get isEmpty(): boolean {
@@ -106,6 +119,7 @@ export class WriteBuffer {
 
   set(key: Key, value: Uint8Array | null): void {
     const seq = ++this.seq;
+    this.#log?.add(key, value, seq);
     if (this.isLarge && !this.#wereTailsCut && this.#tryAppend(key, value, seq)) return;
     this.#recent.add(key, value, seq);
     if (this.#recent.sizeBytes > bulkSizes.runBytes.value) this.#freeze();
@@ -200,6 +214,7 @@ export class WriteBuffer {
   /** Drops every write with a sequence number above `seq`. */
   rollbackTo(seq: number): void {
     if (seq === this.seq) return;
+    this.#log?.rollbackTo(seq);
     this.#recent = this.#recent.upTo(seq);
     this.#runs = runsUpTo(this.#runs, seq);
     this.#runBytes = this.#runs.reduce((sum, run) => sum + run.sizeBytes, 0);
@@ -281,6 +296,8 @@ export class WriteBuffer {
     const tail = this.#tailOf(span.start);
     if (tail === undefined || !tail.run.endsBefore(span.start)) return false;
     tail.run.appendAll(part, this.seq + 1);
+    this.#log?.addToSpan(span.start, false, this.seq + 1);
+    this.#log?.addToSpan(rows.key(to - 1), false, this.seq + 1);
     this.seq += to - from;
     if (this.#areTailsFiltered())
       for (let i = from; i < to; i++) this.#notePacked(hashOf(rows.key(i)));

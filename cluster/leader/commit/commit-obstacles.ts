@@ -23,12 +23,14 @@ export function findObstacle(
   const { pending } = job.leader;
   if (pending.size === 0) return undefined;
   const { attemptId } = commit;
-  // A pending write to the read set will invalidate the read when it commits, so waiting seldom helps.
+  // TXN-63: a pending commit has at most locked the rows that a sealed block has read, or has a span around them.
+  const isSealed = job.leader.seals.holderOf(commit.txnId) !== undefined;
+  // Otherwise a pending write to the read set will invalidate the read when it commits, so waiting seldom helps.
   for (let i = 0; i < reads.length; i++) {
     const span = reads[i] as Span;
     const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
     if (holder === undefined) continue;
-    if (isBehindLarge(job, holder) || writesFence(job, holder))
+    if (isSealed || isBehindLarge(job, holder) || writesFence(job, holder))
       return waitOrRefuse(job, holder, true);
     const mayWait = isBroken('TXN-14') || mayBeInSnapshot(job, holder);
     return mayWait ? waitForHolder(job, holder) : dueTo(job, holder, readConflict(span.start));
@@ -37,13 +39,13 @@ export function findObstacle(
     const { key, value } = writes[i] as Write;
     const writer = pending.writerOfKey(key, TS_MAX, attemptId);
     const holder = writer ?? pending.readerOfKey(key, attemptId, value === null);
-    if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
+    if (holder !== undefined) return waitOrRefuse(job, holder, isSealed || writer === undefined);
   }
   for (let i = 0; i < commit.lockedKeys.length; i++) {
     const key = commit.lockedKeys[i] as Key;
     const writer = pending.writerOfKey(key, TS_MAX, attemptId);
     const holder = writer ?? pending.readerOfKey(key, attemptId);
-    if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
+    if (holder !== undefined) return waitOrRefuse(job, holder, isSealed || writer === undefined);
   }
   for (let i = 0; i < stagedSpans.length; i++) {
     const span = stagedSpans[i] as Span;

@@ -13,8 +13,8 @@
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
  *    excludes do not count (TXN-20, filtered-reads.ts). A backdated attempt is validated at its own timestamp instead
  *    (TXN-24, backdated-commit.ts).
- * 5. Refuse if another transaction has reserved a written key (TXN-22). Check that a gather began after the
- *    last latest read of those keys (TXN-5, latest-read-guard.ts).
+ * 5. Refuse if another transaction has reserved a written key (TXN-22), or has sealed a read of it (TXN-63). Check
+ *    that a gather began after the last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
  *
  * After any wait, the evaluation starts over. A conflict that waiting cannot resolve is refused at once. A refused
@@ -58,6 +58,7 @@ import { WAIT_MAX_MS, blocked, moved, readConflict, refused } from '../replies.t
 import { refuseIfReserved } from '../reservations/reservation-waits.ts';
 import { leaderWait } from '../leader-waits.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
+import { refuseIfSealed } from '../seals/seal-waits.ts';
 
 /**
  * How long a deferred program waits here for a row lock. Its gateway then requests the lock like any other, without a
@@ -177,6 +178,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
     return waitUntil(leaderWait(job.leader, job.asked, 'sequence wait', leased));
   const reserved = refuseIfReserved(job, writes, footprint.stagedSpans);
   if (reserved !== undefined) return reserved;
+  const sealed = refuseIfSealed(job, writes, footprint.stagedSpans);
+  if (sealed !== undefined) return sealed;
   if (job.guarded !== undefined) {
     // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
     // converge.
@@ -186,6 +189,9 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   }
   if (mayHaveLostRights(job)) return ELSEWHERE;
   const reply = proposeCommit(job, kept, writes);
+  // From here on, the entry in flight protects a one-phase commit.
+  if (job.commit.onePhase && job.leader.pending.get(job.commit.attemptId) !== undefined)
+    job.leader.seals.release(job.commit.txnId);
   leaveQueue(job);
   return reply;
 }

@@ -62,6 +62,7 @@ import type { Replica } from '../../replica/replica.ts';
 import { leaderWait, queueWait } from '../leader-waits.ts';
 import { waitsOf } from './lock-reports.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { isIncremented, lockAfterIncrements } from '../seals/seal-waits.ts';
 
 /**
  * The reply to a request that was cancelled, or whose gateway has been silent for a while. If that gateway is back and
@@ -132,9 +133,12 @@ function lockOrWait(
     ? shareFences(replica, leader, request, cancellation)
     : undefined;
   if (blocked !== undefined) return blocked;
-  const queued = lockAfterReservations(replica, leader, request, cancellation);
+  const queued =
+    lockAfterReservations(replica, leader, request, cancellation) ??
+    lockAfterIncrements(replica, leader, request, cancellation);
   if (queued !== undefined) return queued;
-  const keys = request.fenceLocks.length === 0 ? request.keys : keysWithFences(replica, request);
+  const keys =
+    request.fenceLocks.length === 0 ? request.keys : keysWithFences(replica, leader, request);
   const added = request.inSpans === true ? 0 : keys.length;
   if (leader.locks.heldCount(request.txnId) + added > LOCKS_PER_TXN_MAX) {
     return { kind: 'lockRefused', reason: 'tooMany' };
@@ -206,10 +210,18 @@ function deadlineOf({ host }: Replica, { timeoutMs }: LockRequest): number {
 }
 
 /** Returns the keys to lock: the rows, followed by the schema fences. Also claims each fence in the lock table. */
-function keysWithFences(replica: Replica, request: LockRequest): readonly Key[] {
+function keysWithFences(
+  replica: Replica,
+  leader: LeaderState,
+  request: LockRequest,
+): readonly Key[] {
   const fences = request.fenceLocks.map((id) => {
     const fence = replica.fences.keyOf(id);
-    replica.leaderState?.locks.claimTable(fence, tableSpan(id));
+    leader.locks.claimTable(fence, tableSpan(id));
+    // TXN-63: a sealed bulk write has no row locks that imply the shared lock.
+    for (const { txnId, set } of leader.seals.holders())
+      if (txnId !== request.txnId && set.tables.get(id) === 'version')
+        leader.locks.tryAcquire(fence, txnId, 'share');
     return fence;
   });
   return [...request.keys, ...fences];
@@ -274,7 +286,9 @@ function lockSkippingLocked(job: LockJob): MaybePromise<RangeReply> {
     const key = keys[tried];
     if (key === undefined) break;
     const writer = leader.pending.writerOfKey(key, TS_MAX);
-    if (writer !== undefined || !leader.locks.isFree(key, txnId, strength)) {
+    const isFree =
+      leader.locks.isFree(key, txnId, strength) && !isIncremented(leader, key, txnId, strength);
+    if (writer !== undefined || !isFree) {
       const again = retryWhenDecided(job, writer ?? leader.pending.readerOfKey(key));
       if (again !== undefined) return again;
       (job.skipped ??= new Set()).add(key);
@@ -328,6 +342,11 @@ async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
     // A split may have ended this wait without granting the lock, or moved some remaining keys to the other half.
     const isSame = request.generation === replica.state.descriptor.generation;
     if (!isSame || !leader.locks.holdsKey(key, txnId)) return moved(replica);
+    if (!wasHeld && isIncremented(leader, key, txnId, strength)) {
+      // An increment was ahead in the queue. Its commit needs the row.
+      leader.locks.unlock(txnId, [key]);
+      return replica.handle(request, job.cancellation);
+    }
     if (request.inSpans !== true) leader.locks.noteRowKey(txnId, key);
     else if (!wasHeld) leader.locks.noteSpanKey(txnId, key);
   }
@@ -634,9 +653,10 @@ export function checkGrant(
 
 export function blockersOf(leader: LeaderState, request: BlockersRequest): RangeReply {
   const { txnId, all, inCycleWith, mustWin = false } = request;
-  const { locks, lockJobs, reservations } = leader;
+  const { locks, lockJobs, reservations, seals } = leader;
   if (inCycleWith !== undefined) reservations.leaveCycle(txnId, inCycleWith, mustWin);
   if (inCycleWith !== undefined) locks.overtake(txnId);
+  if (inCycleWith !== undefined) seals.overtake(txnId);
   const reply = { kind: 'blockers', blockers: locks.blockersOf(txnId) } as const;
   if (all === undefined) return reply;
   // Like a wait for a reservation, a wait behind a waiting table lock can be ended without an abort.
@@ -647,6 +667,7 @@ export function blockersOf(leader: LeaderState, request: BlockersRequest): Range
   );
   const reservationWaits = [
     ...reservations.waitsOf(all),
+    ...seals.waitsOf(all),
     ...waitsOf(
       locks.state,
       all.filter((each) => queued.has(each)),

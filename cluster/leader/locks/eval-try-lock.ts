@@ -23,6 +23,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { moved } from '../replies.ts';
 import { isReserved } from '../reservations/reservation-waits.ts';
 import { grantOf } from './eval-lock.ts';
+import { isIncremented } from '../seals/seal-waits.ts';
 
 const DONE: RangeReply = { kind: 'done' };
 const NOT_AVAILABLE: RangeReply = { kind: 'lockRefused', reason: 'notAvailable' };
@@ -93,6 +94,7 @@ export function isAvailable(
   const fence = claimedFenceOf(replica, leader, lock.key);
   if (fence !== undefined && !locks.isFree(fence, txnId, 'share')) return false;
   if (!locks.isFree(lock.key, txnId, lock.strength)) return false;
+  if (isIncremented(leader, lock.key, txnId, lock.strength)) return false;
   if (leader.reservations.isEmpty) return true;
   return locks.holdsKey(lock.key, txnId) || !isReserved(leader, txnId, lock);
 }

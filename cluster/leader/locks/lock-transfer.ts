@@ -5,7 +5,7 @@
  */
 import { type TxnId, txnNode } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import { KEY_MIN, type Key, type Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, type Key, type Span } from '../../../base/span.ts';
 import { isFenceKey, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import { fenceBefore } from '../../replica/apply.ts';
 import type { TransferredLocks } from '../../replica/transferred-locks.ts';
@@ -17,6 +17,7 @@ import { exportAll, exportRightHalf } from './lock-export.ts';
 import { adoptLocks, joinLocks, dropPlaces } from './lock-import.ts';
 import { txnsUpTo } from './lock-reports.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { sealsToTransfer } from '../seals/seal-transfer.ts';
 
 /**
  * How long the new leader reserves a waiter's queue position for it to resend its request. A waiter that never returns
@@ -48,7 +49,7 @@ export function locksForMerge(right: LeaderState, halves: readonly [Span, Span])
   return withClaims(right, exportAll(right.locks.state, endingTxns(right), sharedFence(halves)));
 }
 
-/** Adds the reservations that reach beyond `from`. */
+/** Adds the reservations and the seals that reach beyond `from`. */
 function withClaims(
   leader: LeaderState,
   locks: TransferredLocks,
@@ -63,6 +64,8 @@ function withClaims(
     if (filter !== undefined) bytes += filter.bytes.length + 2 * filter.id.length;
     return bytes <= CLAIM_BYTES_MAX.value;
   });
+  const seals = sealsToTransfer(leader.seals, { start: from, end: KEY_MAX }, ending);
+  if (seals.length > 0) return { ...locks, claims, seals };
   return claims.length === 0 ? locks : { ...locks, claims };
 }
 
@@ -116,9 +119,10 @@ export function installTransferredLocks(
   };
   if (halves === undefined) adoptLocks(locks.state, transferred, tableOf);
   else joinLocks(locks.state, transferred, halves, tableOf);
-  const { held, places, claims = [] } = transferred;
+  const { held, places, claims = [], seals = [] } = transferred;
   adoptClaims(replica, leader, claims);
-  if (held.length + places.length + claims.length === 0) return;
+  for (const seal of seals) leader.seals.grant(seal);
+  if (held.length + places.length + claims.length + seals.length === 0) return;
   reached(
     halves === undefined
       ? 'lock: adopted by the next leader'
@@ -129,7 +133,7 @@ export function installTransferredLocks(
   }
   // The census releases the locks and reservations of transactions that have ended meanwhile, and tells the other
   // transactions' gateways where theirs are now.
-  const reservers = claims.map(({ txnId }) => txnId);
+  const reservers = [...claims, ...seals].map(({ txnId }) => txnId);
   takeCensus(replica, leader, locks.lastEpoch, reservers);
 }
 

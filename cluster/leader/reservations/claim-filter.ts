@@ -14,7 +14,7 @@ import type { RowMatcher, VersionsOf } from '../../../base/kv/read-filter.ts';
 import { attempt, isUnaffected } from '../../../base/kv/read-filter.ts';
 import type { RowClaim } from '../../protocol/reservations.ts';
 import type { Replica } from '../../replica/replica.ts';
-import type { Claim, ClaimFilter } from './reservation-claims.ts';
+import type { Claim, ClaimFilter, WrittenValues } from './reservation-claims.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /**
@@ -56,7 +56,11 @@ export function claimFilterOf(
       return rows.some((row) => matcher.matches(rowKey, row) ?? inDoubt);
     });
 
-  const test = (claim: Claim, key: Key, written: Claim['keys']): boolean | undefined => {
+  const test = (
+    claim: Claim,
+    key: Key,
+    written: WrittenValues | undefined,
+  ): boolean | undefined => {
     const isCommit = written?.get(key) !== undefined;
     if (!isCommit && judgesAtCommit(claim)) return false;
     const ofKey = versionsAfter(replica, key, written);
@@ -85,7 +89,11 @@ export function claimFilterOf(
 }
 
 /** Returns the key's applied value, those in flight, and the one in `written`. */
-function versionsAfter(replica: Replica, key: Key, written: Claim['keys']): ReturnType<VersionsOf> {
+function versionsAfter(
+  replica: Replica,
+  key: Key,
+  written: WrittenValues | undefined,
+): ReturnType<VersionsOf> {
   const pending = replica.owns(key) ? replica.leaderState?.pending.valuesOf(key) : undefined;
   if (pending === undefined) return undefined;
   const value = written?.get(key);

@@ -4,7 +4,6 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
-import { fenceKey, tableIdOf } from '../../../base/kv/keyspace.ts';
 import { type Steps, run, wait } from '../../../base/steps.ts';
 import { type MaybePromise, isPromise } from '../../../base/maybe-promise.ts';
 import type { Span } from '../../../base/span.ts';
@@ -20,7 +19,7 @@ import { asLockJob } from '../locks/eval-lock.ts';
 import { moved } from '../replies.ts';
 import { claimFilterOf } from './claim-filter.ts';
 import type { Claim } from './reservation-claims.ts';
-import { acquireClaim } from './reservation-waits.ts';
+import { acquireClaim, ownsTable } from './reservation-waits.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { filtered } from '../../../base/short-list.ts';
 
@@ -67,7 +66,8 @@ function* reserve(
     const wanted = claims[i] as RowClaim;
     const held = { txnId, wanted, timeoutMs };
     const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity, reached && asked);
-    claim.ownsTable = wanted.mode === 'write' && ownsTable(replica, leader, held);
+    claim.ownsTable =
+      request.action === 'win' || (wanted.mode === 'write' && ownsTable(replica, leader, claim));
     const queued = acquireClaim(leader, request, claim, cancellation);
     if (queued === undefined) continue;
     followsCommit ||= spansOf(wanted).some(
@@ -115,16 +115,6 @@ function whenWritten(
   if (spans.every((span) => pending.writerOfSpan(span, TS_MAX) === undefined)) return undefined;
   const writers = new Set(spans.flatMap((span) => pending.writersOf(span, TS_MAX)));
   return Promise.all(Array.from(writers, (each) => replica.waitForHolder(each, request)));
-}
-
-function ownsTable(
-  { state }: Replica,
-  { locks }: LeaderState,
-  { txnId, wanted }: HeldClaim,
-): boolean {
-  const tableId = tableIdOf(wanted.span.start);
-  if (tableId === undefined) return false;
-  return locks.writersOf([fenceKey(tableId, state.descriptor.start)], () => true).includes(txnId);
 }
 
 /** Returns the part of its span that a scan's next batch would cover now. */

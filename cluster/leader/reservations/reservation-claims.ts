@@ -5,9 +5,13 @@ import { spanContains, coveringSpan } from '../../../base/span.ts';
 import type { FilterBudget } from '../../../base/kv/read-filter.ts';
 import type { HeldClaim, RowClaim } from '../../protocol/reservations.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { SealSet } from '../seals/seal-set.ts';
 
 /** Two claims that share more keys than this conflict whatever their filters say, unless one is restricted. */
 const FILTERED_KEYS_MAX = threshold('reservation-claims.FILTERED_KEYS_MAX', 256, 1);
+
+/** The new values of keys, with null for a deletion, as far as they are known. */
+export type WrittenValues = Pick<NonNullable<ClaimedKeys['keys']>, 'get'>;
 
 /** The filter of a reserved read. Reads with the same condition and parameters have the same `id`. */
 export interface ClaimFilter {
@@ -24,7 +28,7 @@ export interface ClaimFilter {
   matches(
     claim: Claim,
     key: Key,
-    written: ClaimedKeys['keys'],
+    written: WrittenValues | undefined,
     budget: FilterBudget,
   ): boolean | undefined;
 }
@@ -50,7 +54,9 @@ export interface Claim extends ClaimedKeys {
   readonly waitMaxMs: number;
   /** Set for the claim of a `reserve` request. A writer has it if its commit was refused. */
   readonly held?: HeldClaim;
-  /** True for a commit that holds a table lock which blocks all other writers. */
+  /** True for the writes of a seal. Like a commit, it must not pass a reservation. */
+  isSeal?: boolean;
+  /** True for a commit that wins every cycle: it is sealed, or holds a table lock which blocks all other writers. */
   ownsTable?: boolean;
   /** The start of the idle time that its holder has last reported. */
   idleSinceMs?: number;
@@ -102,6 +108,15 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
   return false;
 }
 
+/** Returns whether a sealed write concerns a reserved read. */
+export function hasIntentIn(claim: Claim, set: SealSet, budget: FilterBudget): boolean {
+  return set.someKeyIn(claim.span.start, claim.span.end, (key) => {
+    if (!hasKey(claim, key)) return false;
+    const written = { get: (each: Key) => set.intents.get(each)?.at(-1) };
+    return passesFilter(claim, key, budget, written);
+  });
+}
+
 export function hasKey({ span, keys }: ClaimedKeys, key: Key): boolean {
   return keys === undefined ? spanContains(span, key) : keys.has(key);
 }
@@ -114,7 +129,7 @@ export function passesFilter(
   claim: Claim,
   key: Key,
   budget: FilterBudget,
-  written?: ClaimedKeys['keys'],
+  written?: WrittenValues,
 ): boolean {
   const { keys, filter } = claim;
   if (filter === undefined) return true;

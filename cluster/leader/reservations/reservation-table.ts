@@ -4,8 +4,8 @@
  * safe.
  *
  * A claim waits for the conflicting claims that are granted, and for those that arrived earlier. A reader also waits
- * for the holders of row locks on its keys. A writer joins the queue only if it has to wait, and leaves the table once
- * it has its row lock or has proposed its commit.
+ * for the holders of row locks and sealed writes on its keys. A writer joins the queue only if it has to wait, and
+ * leaves the table once it has its row lock or its seal, or has proposed its commit.
  *
  * A wait ends when the holders end, or else in one of these ways:
  * - A holder that is idle for too long loses its reservations.
@@ -27,13 +27,20 @@ import { type HeldClaim, IDLE_MIN_MS, SILENCE_MS } from '../../protocol/reservat
 import type { LockTable } from '../locks/lock-table.ts';
 import { type Harm, harmOf, rankOfHarm } from './cycle-rule.ts';
 import type { Claim } from './reservation-claims.ts';
-import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
+import {
+  claimsConflict,
+  hasIntentIn,
+  hasKey,
+  mayConflict,
+  passesFilter,
+} from './reservation-claims.ts';
 import { type ClaimMemory, GrantedClaims, isGranted } from './granted-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { firstWriteFrom } from '../commit/pending-writes.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { SealTable } from '../seals/seal-table.ts';
 
 /** The limit on the granted claims of a range, which bounds the work of a request. */
 const CLAIMS_MAX = threshold('reservation-table.CLAIMS_MAX', 8192, 2);
@@ -68,6 +75,7 @@ export type ReservationEnv = Pick<Env, 'clock' | 'scheduler' | 'counters'>;
 export class ReservationTable {
   readonly #env: ReservationEnv;
   readonly #locks: LockTable;
+  readonly #seals: Pick<SealTable, 'holders'> | undefined;
   readonly #granted: GrantedClaims;
   /** The waiters in the order in which they are served. */
   #queue: Waiter[] = [];
@@ -77,7 +85,13 @@ export class ReservationTable {
   readonly #budget = { stepsLeft: FILTER_STEPS_MAX.value };
   #timer: Timer | undefined;
 
-  constructor(env: ReservationEnv, locks: LockTable, memory: ClaimMemory) {
+  constructor(
+    env: ReservationEnv,
+    locks: LockTable,
+    memory: ClaimMemory,
+    seals?: Pick<SealTable, 'holders'>,
+  ) {
+    this.#seals = seals;
     this.#granted = new GrantedClaims(memory);
     this.#env = env;
     this.#locks = locks;
@@ -407,12 +421,19 @@ export class ReservationTable {
     this.#granted.deleteIf((each) => each.txnId === txnId && !mayBeStalled(each, activeMs, now));
   }
 
-  /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
+  /** Returns the transactions that have locked a reader's rows or sealed writes to them, except for idle ones. */
   #lockHolders({ claim, passed }: Waiter, now: number): TxnId[] {
     const writers = this.#locks.writersOf(
       claim.keys && claim.list,
       (key) => hasKey(claim, key) && passesFilter(claim, key, this.#budget),
     );
+    for (const { txnId, set } of this.#seals?.holders() ?? [])
+      if (
+        txnId !== claim.txnId &&
+        !writers.includes(txnId) &&
+        hasIntentIn(claim, set, this.#budget)
+      )
+        writers.push(txnId);
     if (writers.length === 0) return writers;
     return writers.filter((txnId) => {
       if (txnId === claim.txnId || passed.includes(txnId)) return false;

@@ -1,10 +1,16 @@
-/** Makes writers wait for reservations (TXN-22): before they lock a row, and before they commit. */
+/** Makes writers wait for reservations (TXN-22): before they lock a row, seal their writes or commit. */
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { TxnId } from '../../../base/ids.ts';
-import { isConstraintLockKey, isFenceKey } from '../../../base/kv/keyspace.ts';
+import { fenceKey, isConstraintLockKey, isFenceKey, tableIdOf } from '../../../base/kv/keyspace.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
-import type { LockRequest, RangeRequest, RowLock, Write } from '../../protocol/requests.ts';
+import type {
+  LockRequest,
+  RangeRequest,
+  RowLock,
+  SealRequest,
+  Write,
+} from '../../protocol/requests.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob } from '../commit/commit-job.ts';
@@ -118,6 +124,40 @@ function refusalFor(
       return { ...refused(isAutocommit ? 'elsewhere' : 'reserved'), changedKey };
   }
   return undefined;
+}
+
+/** Returns the claims with which a seal waits for the reservations that would refuse its commit. */
+export function claimsOfSeal(
+  replica: Replica,
+  leader: LeaderState,
+  { txnId, timeoutMs, work: { writes, keys, increments, spans } }: SealRequest,
+): Claim[] {
+  const written = new Map<Key, Uint8Array | null | undefined>();
+  for (const { key, value } of writes) written.set(key, value);
+  for (const { key, after } of increments) written.set(key, after);
+  for (const key of keys) written.set(key, undefined);
+  const isListed =
+    written.size > 0 && leader.reservations.mayBlockWrite(txnId, [...written.keys()]);
+  if (!isListed && spans.length === 0) return [];
+  const listed = writeClaim(written, txnId, timeoutMs > 0 ? timeoutMs : Infinity);
+  const claims: Claim[] = spans.map((span) => ({ ...listed, span, keys: undefined, list: [] }));
+  if (isListed) claims.push(listed);
+  for (const claim of claims) {
+    claim.isSeal = true;
+    claim.ownsTable = ownsTable(replica, leader, claim);
+  }
+  return claims;
+}
+
+/** Returns whether the claim's transaction has locked its table against all other writers. */
+export function ownsTable(
+  { state }: Replica,
+  { locks }: LeaderState,
+  { txnId, span }: Claim,
+): boolean {
+  const tableId = tableIdOf(span.start);
+  if (tableId === undefined) return false;
+  return locks.writersOf([fenceKey(tableId, state.descriptor.start)], () => true).includes(txnId);
 }
 
 function writeClaim(

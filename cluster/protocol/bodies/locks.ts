@@ -5,10 +5,12 @@ import type { LockWaits } from '../replies.ts';
 /** The lock waits of one gateway's transactions. */
 export interface WaitReport {
   readonly waits: readonly LockWaits[];
-  /** The waits that can end without an error: those for reservations and for turns. */
+  /** The waits that can end without an error: those for reservations, seals and turns. */
   readonly reservationWaits: readonly LockWaits[];
   /** Pairs of ids that belong to one session: it may hold locks under the first, and is waiting under the second. */
   readonly aliases: readonly (readonly [TxnId, TxnId])[];
+  /** The waiters that are sealed blocks in their COMMIT (TXN-63). */
+  readonly committing?: readonly TxnId[];
 }
 
 export interface SentReport extends WaitReport {
@@ -32,6 +34,19 @@ export interface HolderState {
   readonly clientMs: number;
   /** Whether it waits for another session. */
   readonly isWaiting: boolean;
+}
+
+/** Tells the gateway of a sealed block that a session is waiting for it. */
+export interface SealWait {
+  readonly holder: TxnId;
+  /** The process id of the waiting session, or 0 for a background task. */
+  readonly waiter: number;
+}
+
+export interface SealHolderState {
+  readonly txnId: TxnId;
+  readonly processId: number;
+  readonly idleMs: number;
 }
 
 export interface CensusBody {

@@ -36,6 +36,7 @@ const RELEASES: ReadonlyMap<number, Release> = new Map([
   [
     9,
     {
+      setting: 'idle_blocker_timeout idle_blocker_session_timeout',
       field: {
         'uses.indexOid': 'a literal that names an index',
         'uses.isSchema': 'a literal that names a schema',

@@ -34,6 +34,9 @@ export class BlockStatement {
   /** See statement-facts.ts. */
   facts: (StatementFacts & { hasEffects: boolean }) | undefined;
   upcoming: TxnStatement['upcoming'];
+  /** See `TxnStatement`. */
+  willSeal = false;
+  precedesCommit = false;
   /** Set while its own plan runs, for the look-ahead. */
   running: { readonly plan: Plan; readonly parameters: readonly Datum[] } | undefined;
   /** What the statement's own plan does with columns (TXN-27). */

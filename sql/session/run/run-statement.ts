@@ -3,9 +3,9 @@
  * a portal or in a pipeline, and whether it is a query or DDL.
  *
  * **Lifecycle.** `runStatement` starts the timeout and the statistics. In a transaction block, it describes the
- * statement to its transaction, and records the response for a replay. It then executes the statement, commits an
- * implicit transaction if the message ends here, and sends the command tag. An error that leaves it goes through
- * statement-failure.ts.
+ * statement to its transaction, and records the response for a replay. It then executes the statement, seals a block
+ * (conflicts/seals.ts) or commits an implicit transaction if the message ends here, and sends the command tag. An error
+ * that leaves it goes through statement-failure.ts.
  *
  * **Execution.** Most statements go to the handler of their kind (statements/statement-kinds.ts). For a query or a
  * change, that is planned-runner.ts, which gets a plan from the cache or the planner. statement-route.ts then chooses
@@ -73,6 +73,12 @@ import { SessionTracer } from '../stats/session-tracer.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import {
+  StatementSeal,
+  isSealing,
+  successorInInput,
+  successorInMessage,
+} from '../conflicts/seals.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -246,10 +252,15 @@ export class StatementLifecycle {
         : undefined;
       if (steps !== undefined) yield* steps;
       const source = this.#joinBlock(statement, traits, job, mode);
+      const seal =
+        isSealing(ctx) || job.parsed?.statement.kind === 'begin'
+          ? this.#planSeal(statement, traits, job)
+          : undefined;
       let tag: string | undefined;
       for (;;) {
         const sink = source === undefined ? mode.sink : this.#record(statement, traits, job, mode);
         try {
+          seal?.beginRun();
           // FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42).
           if (
             usesData &&
@@ -287,9 +298,15 @@ export class StatementLifecycle {
           }
           const confirming = ctx.rights.confirm();
           if (confirming !== undefined) yield* wait(confirming);
+          if (seal !== undefined && ctx.block !== undefined && isSealing(ctx)) {
+            const { isFirstOfMessage } = this.replayer;
+            if (!(yield* seal.seal(ctx.block, mode.sink, isFirstOfMessage, job.portal))) continue;
+            ctx.block.isSealed = true;
+          }
           if (source !== undefined) ctx.recorder.finish(source, tag);
           break;
         } catch (error) {
+          seal?.forgetRun();
           yield* this.#replayOrThrow(job, source, yield* confirmedError(ctx, error));
         }
       }
@@ -329,6 +346,29 @@ export class StatementLifecycle {
     ctx.statement = statement;
     this.#hooks.onStatement();
     return statement;
+  }
+
+  /** Returns undefined if a later statement, which the client has already sent, makes a seal unnecessary. */
+  #planSeal(
+    statement: BlockStatement,
+    traits: StatementTraits,
+    job: ClientJob,
+  ): StatementSeal | undefined {
+    const ctx = this.#ctx;
+    const { block } = ctx;
+    if (block === undefined) return undefined;
+    if (traits.endsBlock) {
+      if (block.isSealed) block.txn.noteCommit();
+      return undefined;
+    }
+    block.isSealed = false;
+    const successor =
+      this.#message === undefined
+        ? successorInInput(ctx, this.#hooks.upcoming())
+        : successorInMessage(this.#message.jobs, this.#message.next);
+    statement.precedesCommit = successor === 'COMMIT';
+    statement.willSeal = successor === 'nothing';
+    return statement.willSeal ? new StatementSeal(ctx, statement, traits, job.portal) : undefined;
   }
 
   /** Ends a statement that has succeeded in `block`, and commits the block if it ends here. */

@@ -48,7 +48,7 @@ interface StatementStart {
 }
 
 /** The state before one attempt of a statement. */
-interface RestartPoint extends StatementStart {
+export interface RestartPoint extends StatementStart {
   readonly block: TransactionBlock | undefined;
   readonly session: SessionMark;
   readonly drawCount: number;

@@ -87,6 +87,8 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   enumerated(CONCURRENCY_MODE, 'auto', MODE_VALUES),
   bool('read_reservations', 'on'),
   milliseconds('reservation_timeout', '1s'),
+  milliseconds('idle_blocker_timeout', '5s'),
+  milliseconds('idle_blocker_session_timeout', '30s'),
   milliseconds('idle_in_transaction_session_timeout'),
   milliseconds('idle_session_timeout'),
   withoutShownUnit(milliseconds('tcp_user_timeout')),

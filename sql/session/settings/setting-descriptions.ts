@@ -23,6 +23,10 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   force_parallel_mode: 'Whether to use parallel scans even for small tables.',
   historical_copies:
     'Whether copies and refreshes read their sources in the past, so that writers do not wait for them. Their results can then lack concurrent writes.',
+  idle_blocker_session_timeout:
+    'Ends the session if its writing block has been idle for this long while another session waits for its seals. 0 means no limit.',
+  idle_blocker_timeout:
+    'Fails a statement that waits for the seals of a block which has been idle for this long. 0 means no limit.',
   idle_in_transaction_session_timeout:
     'Terminates a session that is idle in a transaction for this long. 0 disables the timeout.',
   idle_session_timeout:

@@ -65,6 +65,8 @@ export interface ParsedSettings {
   readonly implicitLock: LockOptions;
   /** 0 if the session takes no reservations. */
   readonly reservationTimeoutMs: number;
+  readonly idleBlockerTimeoutMs: number;
+  readonly idleBlockerSessionTimeoutMs: number;
   readonly idleInTransactionTimeoutMs: number;
   readonly idleSessionTimeoutMs: number;
   /** True if either of the idle timeouts is set. */
@@ -608,6 +610,8 @@ export class Settings {
       },
       reservationTimeoutMs:
         this.show('read_reservations') === 'on' ? durationMs(this.show('reservation_timeout')) : 0,
+      idleBlockerTimeoutMs: durationMs(this.show('idle_blocker_timeout')),
+      idleBlockerSessionTimeoutMs: durationMs(this.show('idle_blocker_session_timeout')),
       idleInTransactionTimeoutMs,
       idleSessionTimeoutMs,
       hasIdleTimeout: idleInTransactionTimeoutMs !== 0 || idleSessionTimeoutMs !== 0,

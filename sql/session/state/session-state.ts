@@ -81,6 +81,7 @@ import { CopyInputs } from '../conflicts/copy-inputs.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { StatementRights } from './statement-rights.ts';
 import { checkedRead } from '../../../base/kv/revocations.ts';
+import { isSealing } from '../conflicts/seals.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -184,6 +185,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     !this.advisory.isInUse &&
     this.settings.parsed.backdatesCommits;
   readonly #isInBlock = (): boolean => this.block?.isExplicit === true;
+  readonly #isSealing = (): boolean => isSealing(this);
   readonly #lockTimeoutMs = (): number => this.settings.parsed.lockTimeoutMs;
   readonly #hasSavepoints = (): boolean => this.block?.hasSavepoints === true;
   /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */
@@ -430,6 +432,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         mayRunAgain: this.#mayRunAgain,
         hasSavepoints: this.#hasSavepoints,
         isInBlock: this.#isInBlock,
+        isSealing: this.#isSealing,
         lockTimeoutMs: this.#lockTimeoutMs,
         rights: this.rights,
       });

@@ -24,6 +24,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
+import { endIdleBlocker } from '../conflicts/idle-blocker.ts';
 
 type Scope = 'session' | 'transaction';
 
@@ -89,6 +90,8 @@ export class AdvisoryLocks implements AdvisoryHooks {
         ),
       idleness: ctx.idleness,
       processId: ctx.options.processId,
+      idleBlockerTimeoutMs: () => ctx.settings.parsed.idleBlockerTimeoutMs,
+      endIdleBlocker: (waiter) => endIdleBlocker(ctx, waiter),
     };
   }
 

@@ -310,6 +310,14 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.releaseSpareLocks();
   }
 
+  seal(willWrite: boolean): MaybePromise<void> {
+    return this.#txn.seal(willWrite);
+  }
+
+  noteCommit(): void {
+    this.#txn.noteCommit();
+  }
+
   confirmLocks(): MaybePromise<void> {
     return this.#txn.confirmLocks();
   }

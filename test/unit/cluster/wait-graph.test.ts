@@ -18,7 +18,7 @@ test.each([
 ])('among the waiters for reservations, the victim is %s', (_, ofA, ofB, cycle) => {
   const reservationWaits = [wait('a', 'b', ofA), wait('b', 'c', ofB)];
   const cycles = findCycles([{ waits: [wait('c', 'a')], reservationWaits, aliases: [] }]);
-  expect(cycles.map((each) => each.join(''))).toEqual([cycle]);
+  expect(cycles.map((each) => each.members.join(''))).toEqual([cycle]);
 });
 
 test.each(['p', 'q'])(
@@ -29,7 +29,9 @@ test.each(['p', 'q'])(
       wait('a', 's'),
       ...aliases.map(([, id]) => wait(id, id === blocked ? 'a' : 'x')),
     ];
-    expect(findCycles([{ waits, reservationWaits: [], aliases }])).toEqual([['s', 'a']]);
+    expect(findCycles([{ waits, reservationWaits: [], aliases }])).toMatchObject([
+      { members: ['s', 'a'] },
+    ]);
   },
 );
 
@@ -37,7 +39,9 @@ test.each(['a', 'x'])(
   'finds a cycle through either wait of one transaction, first for %s',
   (first) => {
     const waits = [wait('a', 'b'), wait('b', first), wait('b', first === 'a' ? 'x' : 'a')];
-    expect(findCycles([{ waits, reservationWaits: [], aliases: [] }])).toEqual([['b', 'a']]);
+    expect(findCycles([{ waits, reservationWaits: [], aliases: [] }])).toMatchObject([
+      { members: ['b', 'a'] },
+    ]);
   },
 );
 

@@ -92,7 +92,11 @@ describe('the router', () => {
     const blockers = ['holder' as TxnId];
     const { world, router } = make({ 1: follower, 2: follower, 3: { kind: 'blockers', blockers } });
     const clock = new SimClock(world, { skewMs: 0, rate: 1 });
-    const waiters = new LockWaiters(clock, router, { groupOf: () => undefined, txnIds: () => [] });
+    const waiters = new LockWaiters(clock, router, {
+      groupOf: () => undefined,
+      sealsOf: () => undefined,
+      txnIds: () => [],
+    });
     const txn = { txnId: 'waiter' as TxnId, group: undefined };
     const waiter = waiters.add(txn, router.find('x' as Key), undefined);
     expect(await world.settle(waiters.blockersOf(waiter, false))).toEqual(blockers);
@@ -101,7 +105,11 @@ describe('the router', () => {
   it("keeps a transaction's wait when an overlapping one ends", () => {
     const { world, router } = make({});
     const clock = new SimClock(world, { skewMs: 0, rate: 1 });
-    const waiters = new LockWaiters(clock, router, { groupOf: () => undefined, txnIds: () => [] });
+    const waiters = new LockWaiters(clock, router, {
+      groupOf: () => undefined,
+      sealsOf: () => undefined,
+      txnIds: () => [],
+    });
     const txn = { txnId: 'waiter' as TxnId, group: undefined };
     const first = waiters.add(txn, router.find('a' as Key), undefined);
     waiters.remove(waiters.add(txn, router.find('x' as Key), undefined));
