@@ -16,6 +16,11 @@ export const PROGRESS_MUTANTS: readonly ProgressMutant[] = [
     application: { activities: ['reports', 'insert-select'], mode: 'locking' },
   },
   {
+    rule: 'TXN-63',
+    promise: 'a COMMIT succeeds',
+    application: { activities: ['reports', 'hot-rows'], mode: 'locking' },
+  },
+  {
     rule: 'TXN-44',
     promise: 'only conflicts wait',
     application: { activities: ['counts'], mode: 'reserving' },

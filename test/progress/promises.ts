@@ -1,5 +1,5 @@
 /**
- * Judges a history by the five promises of progress. It uses only what clients can observe, and knows no mechanism.
+ * Judges a history by the six promises of progress. It uses only what clients can observe, and knows no mechanism.
  * Every exception here must be one that the manual states.
  */
 import type { Application } from './application.ts';
@@ -9,6 +9,7 @@ import { NO_REPLY, SLOW_MS, failureOf, lengthOf, longestGapMs, overlaps } from '
 
 export type Promised =
   | 'a statement finishes'
+  | 'a COMMIT succeeds'
   | 'only conflicts wait'
   | 'every wait ends'
   | 'every wait is visible'
@@ -66,6 +67,8 @@ export class Judge {
       yield { promise: 'every wait ends', problem: 'only a timeout ended a wait' };
     else if (code !== '40001' && code !== '40P01')
       yield { promise: 'the results are right', problem: `unexpected error: ${message}` };
+    else if (request.text === 'COMMIT' && !this.#isFault(attempt))
+      yield { promise: 'a COMMIT succeeds', problem: `COMMIT got ${code}` };
     else if (attempt.earlier.length + 1 === TRIES_MAX && attempt.earlier.every(isInSession))
       yield { promise: 'a statement finishes', problem: 'the retry loop gave up' };
     else if (this.#isExcused(attempt)) return;
@@ -243,12 +246,19 @@ export class Judge {
 
   /** A leader change can abort a transaction, and so can a client that idles beyond its timeout. */
   #isExcused(attempt: Attempt): boolean {
-    if (failureOf(attempt)?.error?.message.endsWith('a leader change or timeout') === true)
-      return this.#history.rangeChanges.some((change) => overlaps(change, attempt));
+    if (isLeaderChange(attempt)) return this.#isFault(attempt);
     return [attempt, ...this.#rivalsOf(attempt)].some(
       (each) => longestGapMs(each, each.requests) >= IDLE_MS,
     );
   }
+
+  #isFault(attempt: Attempt): boolean {
+    return isLeaderChange(attempt) && this.#history.rangeChanges.some((change) => overlaps(change, attempt));
+  }
+}
+
+function isLeaderChange(attempt: Attempt): boolean {
+  return failureOf(attempt)?.error?.message.endsWith('a leader change or timeout') === true;
 }
 
 function* checkVisibility(

@@ -19,18 +19,18 @@ function mayDefer(file: string): boolean {
 
 const SAMPLE = scaledSample(ALL_SCRIPTS.filter((file) => !ABOUT_LOCKS.includes(file)));
 
-describeSqlScripts('sql scripts at the leader', [...ABOUT_LOCKS, ...SAMPLE], () =>
-  clusterHost({ at: 'leader' }),
+describeSqlScripts('sql scripts at the leader', [...ABOUT_LOCKS, ...SAMPLE], (file) =>
+  clusterHost({ file, at: 'leader' }),
 );
 describeSqlScripts(
   'sql scripts at another node',
   [...ABOUT_LOCKS, ...SAMPLE].filter((file) => file !== 'anomalies.txt'),
-  () => clusterHost({ at: 'other' }),
+  (file) => clusterHost({ file, at: 'other' }),
 );
 // With an optimistic lock, the 40001 of a lost update can come from COMMIT instead of the UPDATE.
-describeSqlScripts('sql scripts at another node, waiting for locks', ['anomalies.txt'], () =>
-  clusterHost({ at: 'other', settings: { shortcutsOff: ['optimistic-locks'] } }),
+describeSqlScripts('sql scripts at another node, waiting for locks', ['anomalies.txt'], (file) =>
+  clusterHost({ file, at: 'other', settings: { shortcutsOff: ['optimistic-locks'] } }),
 );
-describeSqlScripts('sql scripts with changes that are deferred', SAMPLE.filter(mayDefer), () =>
-  clusterHost({ at: 'leader', settings: { deferAfterWaits: 0 } }),
+describeSqlScripts('sql scripts with changes that are deferred', SAMPLE.filter(mayDefer), (file) =>
+  clusterHost({ file, at: 'leader', settings: { deferAfterWaits: 0 } }),
 );

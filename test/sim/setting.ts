@@ -36,6 +36,12 @@ export class Setting {
     return new Setting(world, cluster);
   }
 
+  /** Makes all later sessions ask for SERIALIZABLE. Their blocks are not sealed, so only a commit finds their conflicts. */
+  unsealed(): this {
+    this.cluster.serializableEvery = 1;
+    return this;
+  }
+
   get leader(): number {
     const { machines } = this.cluster;
     return must(machines.find(({ node }) => node?.status().ranges.some(({ isLeader }) => isLeader)))
@@ -51,7 +57,7 @@ export class Setting {
     const session: Session = await must(this.cluster.at(id).sessions).open({
       user,
       database,
-      parameters: new Map(),
+      parameters: this.cluster.sessionParameters(),
       processId,
       onFatal: () => session.close(),
     });

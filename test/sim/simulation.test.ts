@@ -177,6 +177,7 @@ describe('the simulator', () => {
       thinkMs: THINK_MS,
       workloads: [deferredUpdates()],
       settings: { deferAfterWaits: 0 },
+      serializableEvery: 1,
       thresholds: 'none',
       faults: [],
       reshapes: [],

@@ -2,6 +2,6 @@
 import { clusterHost } from '../support/cluster-host.ts';
 import { scriptsOfShard, describeSqlScripts } from '../support/script-shards.ts';
 
-describeSqlScripts('sql scripts over many ranges', scriptsOfShard('even'), () =>
-  clusterHost({ at: 'other', isSplit: true }),
+describeSqlScripts('sql scripts over many ranges', scriptsOfShard('even'), (file) =>
+  clusterHost({ file, at: 'other', isSplit: true }),
 );

@@ -44,10 +44,8 @@ export function isInterrupted(response: Response | undefined): boolean {
 }
 
 /** Describes the first response that is wrong in any order, if there is one. */
-export function findForbidden(
-  { round, requests, hasFaults }: Recording,
-  allowed: Allowed,
-): string | undefined {
+export function findForbidden(recording: Recording, allowed: Allowed): string | undefined {
+  const { round, requests, hasFaults } = recording;
   for (const { session, reply } of requests) {
     if (reply.status === undefined && !hasFaults) return `session ${session} got no response`;
     for (const { error } of reply.responses) {
@@ -62,7 +60,17 @@ export function findForbidden(
       if (isForbidden) return `session ${session} got ${error.code}: ${error.message}`;
     }
   }
-  return undefined;
+  const late = hasFaults ? undefined : transactionsOf(recording).find(hasConflictAtCommit);
+  return late && `session ${late.session} got a conflict at COMMIT, although its block was sealed`;
+}
+
+/** A block is sealed unless it has asked for SERIALIZABLE, or its last statement was sent together with `COMMIT`. */
+function hasConflictAtCommit({ isBlock, level, steps }: Txn): boolean {
+  const [previous, last] = steps.slice(-2);
+  if (!isBlock || level === 'SERIALIZABLE' || last?.statement.sql.startsWith('COMMIT') !== true)
+    return false;
+  const code = last.response?.error?.code;
+  return previous?.request.sent !== last.request.sent && (code === '40001' || code === '40P01');
 }
 
 export function transactionsOf({ round, requests }: Recording): Txn[] {

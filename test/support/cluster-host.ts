@@ -21,6 +21,8 @@ export interface ClusterHostOptions {
   /** Replaces `BLOCKED_MS`, for slow statements that nothing can block. */
   readonly blockedMs?: number;
   readonly settings?: Partial<NodeSettings>;
+  /** The name of the script. */
+  readonly file?: string;
 }
 
 /**
@@ -28,6 +30,12 @@ export interface ClusterHostOptions {
  * table is used.
  */
 const SPLITS = ['(2), (3), (10)', "('b'), ('m')", "('2024-02-01'), ('2024-03-01')", '(true)'];
+
+/**
+ * Scripts in which one session changes what another one's writing block has read. Their output comes from the local KV,
+ * which has no seals, so their sessions ask for SERIALIZABLE.
+ */
+const UNSEALED_SCRIPTS = ['anomalies.txt', 'failed-statements.txt', 'long-loads.txt', 'read-filters.txt'];
 
 /** A statement that has not finished after this much virtual time counts as blocked by another. */
 const BLOCKED_MS = 400;
@@ -74,6 +82,9 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
         defaults: new Map([
           ['read_reservations', 'off'],
           ['backdate_commits', 'off'],
+          ...(UNSEALED_SCRIPTS.includes(options.file ?? '')
+            ? [['default_transaction_isolation', 'serializable'] as const]
+            : []),
         ]),
         processId: ++processId,
         onFatal: () => undefined,

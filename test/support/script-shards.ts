@@ -75,7 +75,7 @@ const PROGRAM_ROUTES = [
 export function describeSqlScripts(
   title: string,
   scripts: readonly string[],
-  makeHost: () => ScriptHost | Promise<ScriptHost>,
+  makeHost: (file: string) => ScriptHost | Promise<ScriptHost>,
   optionalRoutes: readonly (typeof PROGRAM_ROUTES)[number][] = [],
 ): void {
   describe(title, () => {
@@ -83,7 +83,7 @@ export function describeSqlScripts(
     let forcedOn = 0;
     for (const file of scripts) {
       it(file, async () => {
-        const host = await makeHost();
+        const host = await makeHost(file);
         await runGolden(path.join(SCRIPTS_DIR, file), host);
         const counts = PROGRAM_ROUTES.map((route) => host.counters?.[route] ?? 0);
         counts.forEach((count, i) => (totals[i]! += count));

@@ -94,7 +94,7 @@ export class SimClient {
           .open({
             user: 'quorate',
             database,
-            parameters: new Map(),
+            parameters: cluster.sessionParameters(),
             defaults: cluster.sessionDefaults(),
             processId: processIdOf(nodeId, serial),
             onFatal: () => fatal.report?.(),

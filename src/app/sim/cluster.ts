@@ -101,6 +101,9 @@ export class EmbeddedCluster {
   readonly fatal: unknown[] = [];
   /** Total number of node starts in this cluster. */
   boots = 0;
+  /** One in this many new sessions asks for SERIALIZABLE, so that its blocks are not sealed. With 0, none does. */
+  serializableEvery = 0;
+  #sessionCount = 0;
   /** Called with the node's id just before a client sends `COMMIT` to it. */
   onCommit: ((node: number) => void) | undefined;
   /** Called for each statement that a client sends. */
@@ -202,6 +205,12 @@ export class EmbeddedCluster {
   sessionDefaults(): ReadonlyMap<string, string> {
     const bytes = this.#options.settings?.workMemBytes;
     return new Map(bytes === undefined ? [] : [['work_mem', String(bytes / 1024)]]);
+  }
+
+  /** Returns the startup parameters of a new session. */
+  sessionParameters(): Map<string, string> {
+    const isSerializable = ++this.#sessionCount % this.serializableEvery === 0;
+    return new Map(isSerializable ? [['default_transaction_isolation', 'serializable']] : []);
   }
 
   at(id: number): Machine {

@@ -76,6 +76,8 @@ export interface SimulationOptions {
   readonly thresholds?: 'none' | 'all' | ThresholdValues | undefined;
   /** The number of row locks after which a transaction gets span locks. Overrides the random choice. */
   readonly rowLocks?: number | undefined;
+  /** See `EmbeddedCluster.serializableEvery`. Overrides the random choice. */
+  readonly serializableEvery?: number | undefined;
   /** Gives all nodes the same wall clock, unless a fault changes it. */
   readonly hasExactClocks?: boolean | undefined;
   /** Whether feeds run beside the workloads. By default they do in some of the runs with random workloads. */
@@ -197,6 +199,8 @@ const SPAN_LOCKS_EVERY = 4;
 const FEW_ROW_LOCKS = [0, 1, 2, 10, 30];
 /** Fraction of runs that shrink a random combination of thresholds. */
 const SHRINKING_SHARE = 0.5;
+/** Runs with only sealed blocks, with none, and with both kinds. */
+const SERIALIZABLE_EVERY = [0, 1, 2];
 /** The smallest choice for `thinkMs`. Clients with this think time keep a cluster busy. */
 export const THINK_MIN_MS = 60;
 
@@ -290,6 +294,8 @@ class Simulation {
       rateErrorMax,
       hasScratch,
     });
+    this.#cluster.serializableEvery =
+      options.serializableEvery ?? pick(seededRandom(options.seed + 47), SERIALIZABLE_EVERY);
     this.#history = new Recorder(this.#world);
     const watcher = options.watcher?.(this.#cluster);
     this.#watcher = watcher;
@@ -311,7 +317,7 @@ class Simulation {
     });
     this.#setting =
       `${size + (options.joining ?? 0)} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...needed, horizonMs: this.#horizonMs })}; ` +
-      `further thresholds shrunk: ${shrunkCount}; ` +
+      `further thresholds shrunk: ${shrunkCount}; serializableEvery: ${this.#cluster.serializableEvery}; ` +
       `think time up to ${this.#thinkMs} ms; clock skew up to ${skewMaxMs} ms, clock rate error up to ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 

@@ -66,7 +66,7 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     'Simplify it.',
   ],
   '55P03': [
-    '`NOWAIT` found a locked row, or a lock wait timed out. Schema changes [time out](limits.md#transactions) even without `lock_timeout`.',
+    '`NOWAIT` found a locked row, or a lock wait timed out. [Schema changes](limits.md#transactions) and [waits for an idle writer](transactions.md#idle-blocks-that-write) time out even without `lock_timeout`.',
     'Roll back, and retry later.',
   ],
   '55Q01': [

@@ -95,6 +95,8 @@ export class Stage {
       settings,
     });
     at.cluster.net.faults = { ...CALM_LINKS, delayMinMs: ONE_WAY_MS, delayMaxMs: ONE_WAY_MS };
+    // Seals would prevent the interleavings that the scripts need.
+    at.setting.unsealed();
     const stage = new Stage(at);
     await stage.sql(1, `INSERT INTO t SELECT unnest(ARRAY[-1, 1, 2, 101, 102]), 0, 'x'`);
     if (nodes > 1)
