@@ -95,8 +95,6 @@ export const COUNTER_DESCRIPTIONS = {
     txnsAborted: 'Transactions that ended without a known commit, including rollbacks.',
     txnRetries:
       'Automatic retries after a serialization conflict or deadlock. The client does not see them.',
-    txnsBackdated:
-      'Transactions that committed below a concurrent write to what they had read, instead of aborting.',
     txnReplays: 'Replays of transaction blocks that were started after a serialization conflict.',
     txnsReplayed: 'Transaction blocks that committed after a replay.',
     txnsHeldBack:

@@ -48,7 +48,6 @@ export class Counters implements AllDescribed<Counters> {
   latestReads = 0;
   largeValuesRead = 0;
   txnRetries = 0;
-  txnsBackdated = 0;
   readLeaseCommits = 0;
   readLeaseCacheHits = 0;
   txnReplays = 0;

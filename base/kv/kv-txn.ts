@@ -351,8 +351,6 @@ export interface BeginOptions {
    * commit validates those reads, so whichever of the two commits later gets a conflict.
    */
   readonly skipsRowLocks?: boolean | undefined;
-  /** Tells whether the commit may be backdated (TXN-24). It is asked after a locking scan, and again at the commit. */
-  readonly mayBackdate?: (() => boolean) | undefined;
   /** Asks for `KvTxn.presumptions`. The transaction must consist of one statement, and commit when that ends. */
   readonly mayPresume?: boolean | undefined;
   /** Tells whether a conflict would now lead to a retry or a replay. Only then may locks be optimistic (TXN-34). */
@@ -491,11 +489,6 @@ export interface KvTxn {
     options: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult>;
 
-  /**
-   * Reports that a locking clause has read rows to lock, or found none. The commit of a transaction block may then be
-   * backdated (TXN-24).
-   */
-  noteLockingScan(): void;
   readonly spareLocks: KvSpareLocks;
 
   /**
@@ -713,9 +706,8 @@ export interface SessionTxn extends KvTxn {
    */
   runFinalStep(step: () => MaybePromise<void>): Promise<void>;
   /**
-   * Returns whether a span outside the tables is empty at the snapshot. If so, the transaction must commit next, and is
-   * not backdated. If the span may have changed by then, the commit runs `otherwise` as its final step instead of
-   * failing, and tries again.
+   * Returns whether a span outside the tables is empty at the snapshot. If so, the transaction must commit next. If the
+   * span may have changed by then, the commit runs `otherwise` as its final step instead of failing, and tries again.
    */
   assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean>;
   /** Call this just before `commit`, which then succeeds only if the pending read was not stale (READ-3). */

@@ -105,7 +105,6 @@ export const RULES = [
   'TXN-22',
   'TXN-23',
   'TXN-23 skipped',
-  'TXN-24',
   'TXN-27',
   'TXN-29',
   'TXN-16 in flight',

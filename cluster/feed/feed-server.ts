@@ -100,8 +100,6 @@ export class FeedServer {
       if (cancellation.isCancelled) return { sections: [], hasMore: false };
       led = this.#ledParts(pull, demand);
     }
-    // TXN-24: no commit may be backdated to a time that the feed has passed.
-    for (const part of led.parts) part.leader.recentReads?.noteSpans([part], part.resolved);
     return { ...(await this.#read(led.parts, pull)), isRecovering };
   }
 

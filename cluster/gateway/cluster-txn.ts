@@ -17,7 +17,7 @@ import { cancellationOf } from '../../base/cancellation.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
 import { type MaybePromise, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
-import { type Key, type Span, KEY_MIN, spanContains } from '../../base/span.ts';
+import { type Key, type Span, spanContains } from '../../base/span.ts';
 import { type Timestamp, TS_ZERO } from '../../base/timestamp.ts';
 import type {
   ConstraintLockOptions,
@@ -34,11 +34,9 @@ import type {
   KvWrite,
 } from '../../base/kv/kv-txn.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
-import { TABLES_SPAN, MESSAGES_SPAN, tableIdOf } from '../../base/kv/keyspace.ts';
+import { MESSAGES_SPAN, tableIdOf } from '../../base/kv/keyspace.ts';
 import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
-import { Backdating, isTableScan } from './commit/backdating.ts';
-import { EmptySpan } from './commit/empty-span.ts';
 import { UnconfirmedRead } from './commit/unconfirmed-read.ts';
 import type { PendingConfirmation } from '../../base/kv/confirmation.ts';
 import { FinalStep } from './commit/final-step.ts';
@@ -72,8 +70,6 @@ import { type AssumedLocks, TxnSeals } from './seals/txn-seals.ts';
 import type { SealPart } from './seals/unsealed-work.ts';
 import { type Steps, run, wait } from '../../base/steps.ts';
 
-/** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
-const BACKDATED_READS_MAX = threshold('cluster-txn.BACKDATED_READS_MAX', 2000, 1);
 /** A transaction with this many locks is a bulk load, and no longer waits for each key after a savepoint. */
 const CATCHING_LOCKS_MAX = threshold('cluster-txn.CATCHING_LOCKS_MAX', 10_000, 2);
 
@@ -90,8 +86,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   #seals: TxnSeals | undefined;
   #spareLocks: SpareLocks | undefined;
   #constraintLocks: ConstraintLocks | undefined;
-  /** Created by the first locking scan of a transaction block. */
-  #backdating: Backdating | undefined;
   #finalStep: FinalStep | undefined;
   /** Set while the commit counts against the free disk space. */
   #releaseDiskRoom: (() => void) | undefined;
@@ -238,12 +232,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     return this.#constraintLocks.lock(keys, table, options);
   }
 
-  async catchUp(isNeeded: boolean): Promise<void> {
+  async catchUp(): Promise<void> {
     if (this.snapshot.isPinned || this.snapshot.isHeld) return;
     const change = await this.advanceSnapshot();
-    // A backdated commit may still succeed in spite of the change (TXN-24).
-    if (change !== undefined && (isNeeded || this.#backdating === undefined))
-      throw this.movedError(change.key);
+    if (change !== undefined) throw this.movedError(change.key);
   }
 
   confirmLocks(): MaybePromise<void> {
@@ -255,20 +247,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       this.#createdLocks?.optimistic.hasFailed === true ||
       this.#constraintLocks?.hasMissedWait === true
     );
-  }
-
-  noteLockingScan(): void {
-    const { ts } = this.snapshot;
-    if (ts === undefined || this.lifecycle.isEnded) return;
-    if (
-      this.footprint.reads.count > BACKDATED_READS_MAX.value ||
-      this.options.mayBackdate?.() !== true
-    )
-      return;
-    // A further opening round closes ranges above the snapshot, which could rule out a backdated commit.
-    this.followerReads.mayJoinFurtherRounds = false;
-    this.#backdating ??= new Backdating(this.services.router, this.txnId);
-    this.#backdating.noteReads(this.footprint.reads.spans(), ts);
   }
 
   get #locks(): TxnLocks {
@@ -393,7 +371,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       return thenMaybe(this.flush(table), this.#write.bind(this, k, value, table));
     this.#beforeWrite(table);
     if (table !== undefined) this.avoidance.noteWrite(k, table);
-    this.#backdating?.noteWrite(k, this.snapshot.ts ?? TS_ZERO);
     this.footprint.writes.set(k, value);
     this.#checkSize(k, value === null ? 'delete' : 'put');
   }
@@ -813,19 +790,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   noteReleased(rangeId: number): void {
     this.footprint.grants.noteReleased(rangeId);
-    this.#backdating?.noteReleased(rangeId);
     this.avoidance.noteReleased(rangeId);
-  }
-
-  /** TXN-24: only ordinary writes to tables are backdated. Everything else relies on the order of its commits. */
-  mayBackdate(): boolean {
-    const { writes, reads, deferred, fences, assumptions } = this.footprint;
-    if (this.#backdating === undefined || writes.isLarge || !deferred.isEmpty || fences.hasBumps)
-      return false;
-    if (reads.hasKeptChecks || this.options.mayBackdate?.() !== true) return false;
-    if (assumptions.some((each) => each instanceof EmptySpan)) return false;
-    const isOfTables = !writes.touches({ start: KEY_MIN, end: TABLES_SPAN.start });
-    return isOfTables && reads.spans().some(isTableScan);
   }
 
   /** Commits a transaction without writes. It only has to verify that it still holds its locks (TXN-6). */
@@ -865,7 +830,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.lifecycle.enter(state);
     this.services.env.counters.txnsEnded++;
     this.#reservations?.end(this.#outcome === 'aborted');
-    this.#backdating?.end();
     this.footprint.parents?.end();
     this.#createdLocks?.noteEnd(this.#outcome);
     this.footprint.writes.close();

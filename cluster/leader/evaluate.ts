@@ -14,7 +14,6 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { PrepareRequest, RangeRequest, RunRequest } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
-import { recordReads } from './commit/backdated-commit.ts';
 import { prepareTxn } from './commit/eval-commit.ts';
 import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './locks/eval-lock.ts';
 import { tryLock } from './locks/eval-try-lock.ts';
@@ -127,7 +126,7 @@ function dispatch(
       leader.reservations.noteProgress(request.txnId);
       return { kind: 'done' };
     case 'recordReads':
-      return recordReads(replica, leader, request);
+      return { kind: 'done' };
     case 'unlock':
       return unlockKeys(replica, leader, request);
     case 'checkGrant':

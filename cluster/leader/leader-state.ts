@@ -27,7 +27,6 @@ import { EarlyReplies } from './commit/early-replies.ts';
 import { PendingWrites } from './commit/pending-writes.ts';
 import type { PendingCommit } from './commit/pending-writes.ts';
 import { LatestReadGuard } from './reads/latest-read-guard.ts';
-import type { RecentReads } from './reads/recent-reads.ts';
 import type { ReservationEnv } from './reservations/reservation-table.ts';
 import { ReservationTable } from './reservations/reservation-table.ts';
 import { DelayedProposals } from './delayed-proposals.ts';
@@ -63,8 +62,6 @@ export class LeaderState {
   readonly guard = new LatestReadGuard();
   readonly keyLeases: KeyLeases;
   readonly earlyReplies: EarlyReplies;
-  /** Exists only while commits in this range may have to be backdated (TXN-24). */
-  recentReads: RecentReads | undefined;
   /** The lock requests that are currently waiting, at most one (the newest) per transaction. */
   readonly lockJobs = new ChurnMap<TxnId, Promise<unknown>>();
   /**
@@ -140,7 +137,6 @@ export class LeaderState {
     this.locks.release(txnId);
     this.seals.release(txnId);
     this.reservations.release(txnId);
-    this.recentReads?.release(txnId);
   }
 
   /** Releases the keys and the row locks of a one-phase commit. */

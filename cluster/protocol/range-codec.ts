@@ -175,7 +175,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     fenceWrites: NEW_FENCES,
     lockedKeys: KEYS,
     grants: list(GRANT),
-    mayBackdate: BOOL,
+    mayBackdate: retired(BOOL, false),
     commitAt: optional(TS),
     optimisticLocks: optional(ROW_LOCKS),
     presumed: optional(
@@ -316,7 +316,7 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     isBlocked: BOOL,
     obstacle: optional(plain()),
     blockedBy: optional(ATTEMPT_ID),
-    backdateTo: optional(TS),
+    backdateTo: retired(optional(TS), undefined),
   },
   vote: { vote: plain(), ts: TS, spans: optional(SPANS) },
   blockers: { blockers: list(TXN_ID), all: optional(plain()) },

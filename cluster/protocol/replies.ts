@@ -222,8 +222,8 @@ export interface RefusedReply {
   readonly obstacle?: CommitObstacle | undefined;
   /** The unfinished attempt that has caused a `conflict`. Its gateway may know that it is aborted. */
   readonly blockedBy?: AttemptId | undefined;
-  /** The highest timestamp at which the range would accept the commit (TXN-24). */
-  readonly backdateTo?: Timestamp | undefined;
+  /** Unused. Release 8 has this field. */
+  readonly backdateTo?: undefined;
 }
 /**
  * The request was proposed, but leadership was lost before it was applied, so it may or may not take effect. The sender

@@ -46,7 +46,7 @@ export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits
   release: { generation: 'any', wakes: true, queues: false, role: 'other' },
   idle: { generation: 'any', wakes: false, queues: false, role: 'other' },
   progress: { generation: 'any', wakes: false, queues: false, role: 'other' },
-  recordReads: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  recordReads: { generation: 'any', wakes: false, queues: false, role: 'other' },
   unlock: { generation: 'any', wakes: true, queues: false, role: 'other' },
   checkGrant: { generation: 'current', wakes: true, queues: false, role: 'other' },
   blockers: { generation: 'any', wakes: true, queues: false, role: 'other' },

@@ -259,9 +259,9 @@ export interface PrepareRequest extends Routed {
   readonly span: Span;
   /** Set for a participant that votes last: the highest timestamp of the others, which have all prepared. */
   readonly othersTs?: Timestamp | undefined;
-  /** Asks for `RefusedReply.backdateTo` if a read is no longer valid (TXN-24). */
-  readonly mayBackdate?: boolean | undefined;
-  /** The timestamp of a backdated attempt, at which every participant must prepare. It requires `mayBackdate`. */
+  /** Unused. Release 8 has this field. */
+  readonly mayBackdate?: undefined;
+  /** A commit timestamp in the past. Only gateways of release 8 set it, and the leader refuses such an attempt. */
   readonly commitAt?: Timestamp | undefined;
   /** Set if the gateway has no use for an announcement of the prepare timestamp (CLOCK-6). */
   readonly skipsNotice?: boolean | undefined;
@@ -449,10 +449,7 @@ interface IdleRequest extends Routed {
   readonly idleMs: number;
 }
 
-/**
- * Asks the leader to record reads, because the transaction may have to be backdated (TXN-24). `spans` are what it has
- * scanned in this range at `readTs`.
- */
+/** Only gateways of release 8 send this request. The leader ignores it. */
 export interface RecordReadsRequest extends Routed {
   readonly kind: 'recordReads';
   readonly txnId: TxnId;

@@ -201,8 +201,6 @@ export class Replica {
     const leader = this.leaderState;
     if (leader?.isServing !== true || leader.isTransferring || leader.isSplitting) return false;
     if (leader.change !== undefined || isMerging(this.state.merges)) return false;
-    // A quiescent range is closed without asking its leader, whose record of reads would miss that (TXN-24).
-    if (leader.recentReads !== undefined) return false;
     const { pending, locks, lockJobs, passing } = leader;
     return pending.size + locks.lockCount + lockJobs.size + passing.size === 0;
   }
@@ -408,8 +406,6 @@ export class Replica {
     if (command.kind === 'noop') this.#beginTerm(leader?.term === entry.term ? leader : undefined);
     if (leader === undefined) return;
     this.#updateHolders(leader, entry, command);
-    // The record lacks the reads of a merged neighbor.
-    if (command.kind === 'merge') leader.recentReads = undefined;
     if (command.kind === 'split') {
       leader.isSplitting = false;
       dropLocksFrom(leader.locks.state, command.at);
@@ -461,10 +457,7 @@ export class Replica {
     } else if (command.kind === 'resolve') {
       leader.deciding.delete(command.attemptId);
       const holder = leader.pending.get(command.attemptId);
-      if (holder !== undefined) {
-        leader.recentReads?.noteSpans(holder.reads, command.commitTs);
-        leader.pending.remove(holder);
-      }
+      if (holder !== undefined) leader.pending.remove(holder);
       // The client may already know about the commit. Release the row locks now, so that the next transaction does not
       // find them held.
       const isOver = command.commitTs > 0 && holder?.txnId !== undefined;
@@ -726,7 +719,6 @@ export class Replica {
       const soon = addMs(this.host.hlc.read(), CEILING_REFILL_MS);
       if (soon > this.#pendingCeiling(leader)) this.#extendCeiling(leader, soon);
     }
-    if (now >= (leader.recentReads?.untilMs ?? Infinity)) leader.recentReads = undefined;
     leader.guard.dropCovered(this.host.clock);
     this.#raiseThreshold(leader);
     const undecidedBeforeMs = this.host.env.responsive.nowMs() - UNDECIDED_MS;

@@ -88,7 +88,6 @@ function recordingLocker(reads: KvReads, locks: UpcomingLock[]): RowLocker {
       );
     },
     spareLocks: { lockCount: 0, releaseCount: 0, add: nothing, keep: nothing },
-    noteLockingScan: nothing,
     wrote: () => false,
     getMany: abandonTask,
     haveRows: abandonTask,

@@ -78,6 +78,31 @@ async function excludesOthers(cluster: ProcessCluster): Promise<void> {
   for (const client of [newer, older]) client.close();
 }
 
+/**
+ * An older gateway repeats a refused commit at a past timestamp if an older leader offers one. Checks that a newer
+ * leader does not vote for that attempt. It would commit above the insert that its scan has missed.
+ */
+async function refusesPastCommit(cluster: ProcessCluster): Promise<void> {
+  const [newer, older] = [await cluster.connect(1), await cluster.connect(2)];
+  await older.query(`
+    SET read_reservations = off;
+    CREATE TABLE jobs (id int PRIMARY KEY, state text);
+    INSERT INTO jobs VALUES (1, 'ready'), (100, 'ready')`);
+  await older.query('ALTER TABLE jobs SPLIT AT VALUES (100)');
+  const [ranges] = await older.query('SHOW RANGES FROM TABLE jobs');
+  for (const [i, [id]] of (ranges?.rows ?? []).entries())
+    await older.query(`ALTER RANGE ${id} TRANSFER LEADER TO ${2 - i}`);
+  // Not every attempt gets such an offer.
+  for (const id of [2, 3, 4]) {
+    await older.query('BEGIN');
+    await older.query('SELECT id FROM jobs WHERE id < 100 FOR UPDATE');
+    await older.query(`UPDATE jobs SET state = 'busy ${id}' WHERE id = 100`);
+    await newer.query(`INSERT INTO jobs VALUES (${id}, 'ready')`);
+    await expect(older.query('COMMIT')).rejects.toMatchObject({ code: '40001' });
+  }
+  for (const client of [newer, older]) client.close();
+}
+
 async function untilClusterVersion(cluster: ProcessCluster, version: number): Promise<void> {
   for (const id of NODES) {
     await cluster.until(
@@ -219,6 +244,7 @@ it(
     await alternatesWrites(running);
     await breaksDeadlock(running);
     await excludesOthers(running);
+    await refusesPastCommit(running);
     await alternatesSchemaChanges(running, 'beside_previous');
     // Only the older nodes have prevented automatic finalization so far.
     expect(await running.status(1)).toMatchObject({ clusterVersion: PREVIOUS_VERSION });

@@ -9,7 +9,6 @@ async function withClients(work: (owner: Client, other: Client) => Promise<void>
     const owner = await setting.connect(setting.others[0]);
     const other = await setting.connect(setting.leader);
     await owner.run('SET transaction_replay = off; SET read_reservations = off');
-    await owner.run('SET backdate_commits = off');
     // Without foreign key checks, this session does not wait for the owner's constraint locks.
     await other.run('SET session_replication_role = replica');
     await work(owner, other);

@@ -10,7 +10,6 @@ async function withClients(work: (reader: Client, writer: Client) => Promise<voi
     const reader = await setting.connect(setting.others[0]);
     const writer = await setting.connect(setting.leader);
     await reader.run('SET transaction_replay = off; SET read_reservations = off');
-    await reader.run('SET backdate_commits = off');
     await writer.run('CREATE TABLE log (n int)');
     await work(reader, writer);
   };

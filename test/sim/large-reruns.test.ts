@@ -28,8 +28,8 @@ async function start(hasScratch = true) {
     database: 'quorate',
   };
   const client = await world.settle(Connection.open(endpoint, 'public'));
-  // Both would avoid the conflicts.
-  await world.settle(client.query('SET backdate_commits = off; SET read_reservations = off'));
+  // Reservations would avoid the conflicts.
+  await world.settle(client.query('SET read_reservations = off'));
   const other = await world.settle(Connection.open(endpoint, 'public'));
   const sql = async (text: string): Promise<string> =>
     summary([await world.settle(other.query(text))]);

@@ -13,9 +13,7 @@ it('leaders follow the locale of the database', async () => {
     await writer.run(`CREATE TABLE log (n int); CREATE TABLE word (k text PRIMARY KEY, w text, c text COLLATE "C");
       INSERT INTO word SELECT w, w, w FROM unnest('{b,C,é,Z}'::text[]) w`);
     await writer.run("ALTER TABLE word SPLIT AT VALUES ('d')");
-    await reader.run(
-      'SET transaction_replay = off; SET read_reservations = off; SET backdate_commits = off',
-    );
+    await reader.run('SET transaction_replay = off; SET read_reservations = off');
     for (const query of [
       "WHERE w < 'D'",
       "WHERE lower(k) < 'D'",

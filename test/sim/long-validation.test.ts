@@ -15,7 +15,7 @@ async function start() {
   await setting.all(reader, [
     'CREATE TABLE t (id int PRIMARY KEY, n int, pad text); CREATE TABLE counter (id int PRIMARY KEY, n int)',
     'INSERT INTO t SELECT generate_series(1, 20), 0; INSERT INTO counter VALUES (1, 0), (2, 0)',
-    'SET transaction_replay = off; SET backdate_commits = off; SET read_reservations = off',
+    'SET transaction_replay = off; SET read_reservations = off',
   ]);
   const { store, mvcc } = must(cluster.at(1).node);
   const checkpoint = async (): Promise<void> => {

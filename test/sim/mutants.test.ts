@@ -60,7 +60,6 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'TXN-8 last vote': 'last-vote.test.ts',
   'TXN-12 last vote': 'last-vote.test.ts',
   'TXN-23 skipped': 'skip-locked-reads.test.ts',
-  'TXN-24': 'backdated-commits.test.ts',
   'TXN-29': 'opening-rounds.test.ts',
   'TXN-16 in flight': 'opening-rounds.test.ts',
   'TXN-16 prepared': 'opening-rounds.test.ts',

@@ -7,7 +7,6 @@ import { must } from '../../base/assert.ts';
 import { nodeId, rangeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { addMs } from '../../base/timestamp.ts';
-import { keepRecordOfReads } from '../../cluster/leader/commit/backdated-commit.ts';
 import type { OpeningRequest } from '../../cluster/protocol/bodies/opening-rounds.ts';
 import { RangeCloser } from '../../cluster/store/range-closer.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
@@ -148,7 +147,10 @@ describe('on three nodes', () => {
     const at = await start();
     const client = await warmClient(at, 3);
     const { replica } = must(at.replica(1, LEFT));
-    keepRecordOfReads(replica, must(replica.leaderState)).wasConsulted = true;
+    // A leader closes nothing while it changes the range's replicas.
+    vi.spyOn(must(replica.leaderState), 'hasProposed').mockImplementation(
+      (kind) => kind === 'replicas',
+    );
     const writer = await warmClient(at, 2);
     await at.setting.all(writer, ['begin', 'update t set n = 2 where id in (50, 170)']);
     cutRaft(at, 2, RIGHT);

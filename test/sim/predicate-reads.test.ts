@@ -56,9 +56,7 @@ async function onCluster<T>(
     const reader = await setting.connect(setting.others[0]);
     const writer = await setting.connect(setting.leader);
     expect(await writer.run(SCHEMA)).toMatch(/INSERT 0 2$/);
-    await reader.run(
-      'SET transaction_replay = off; SET backdate_commits = off; SET read_reservations = off',
-    );
+    await reader.run('SET transaction_replay = off; SET read_reservations = off');
     return work({ reader, writer });
   };
   return setting.world.settle(run(), 600_000);

@@ -64,7 +64,7 @@ describe('read filters', () => {
       await writer.run(`CREATE TABLE t (id int PRIMARY KEY, a int, b int, s text); CREATE TABLE log (n int);
       INSERT INTO t SELECT g, g % 4, g % 3, 'x' || g % 3 FROM generate_series(0, 9) g`);
       await writer.run("SET lock_timeout = '10ms'");
-      await reader.run('SET transaction_replay = off; SET backdate_commits = off');
+      await reader.run('SET transaction_replay = off');
       const { query, write } = randomStatements();
       const ends = new Set<string>();
       for (let round = 0; round < ROUNDS; round++) {

@@ -127,7 +127,7 @@ describe('a replay after a refused commit', () => {
   ] as const)('ends differently with the mutant %s', async (rule, update, right, wrong) => {
     const outcome = async (): Promise<string | undefined> => {
       const { at, one, other } = await start();
-      await at.all(one, ['CREATE SEQUENCE s; SET backdate_commits = off', 'BEGIN', READ, update]);
+      await at.all(one, ['CREATE SEQUENCE s', 'BEGIN', READ, update]);
       await at.all(other, [INSERT]);
       return (await at.all(one, ['COMMIT']))[0];
     };

@@ -45,8 +45,7 @@ describe.each(Object.entries(LAYOUTS))('SKIP LOCKED on a table %s', (_, layout) 
       'CREATE TABLE jobs (id int PRIMARY KEY, state text, rank int); CREATE SEQUENCE once',
       ...layout,
     ]);
-    for (const client of [ann, ben])
-      await run(client, 'SET read_reservations = off; SET backdate_commits = off');
+    for (const client of [ann, ben]) await run(client, 'SET read_reservations = off');
   });
 
   it.each([

@@ -46,7 +46,6 @@ it.each([
   [['CREATE TABLE c AS SELECT * FROM v WHERE n > 0', 'SELECT count(*) FROM c'], '1'],
   [['BEGIN', `SELECT ${IS_OPEN}`, increment(2), 'COMMIT'], '40001'],
   [['BEGIN', 'COPY v TO STDOUT', increment(2), 'COMMIT'], '40001'],
-  // A locking scan would otherwise be backdated to just before the refresh's commit.
   [['BEGIN', `SELECT ${IS_OPEN}`, 'UPDATE t SET n = 5 WHERE id > 100', 'COMMIT'], '40001'],
   [['BEGIN', 'SELECT n FROM v WHERE id = 2', increment(2), 'COMMIT'], 'COMMIT'],
 ])(

@@ -237,7 +237,6 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
   'TXN-21 nextval': { ...PREDICATES, violation: /drew a different value from a sequence/ },
   'TXN-22': { ...PREDICATES, violation: NO_SERIAL_ORDER },
   'TXN-23': { ...TALLIES, violation: /^tallies: tally/ },
-  'TXN-24': { ...TALLIES, violation: /^tallies: tally/ },
   'TXN-34 presumed': { workloads: ['inserts'], faults: [], ...BRIEF, violation: /^inserts: / },
   'TXN-37': { workloads: ['inserts'], thinkMs: 100, violation: /^inserts: the sequence/ },
   'XID-1': { workloads: ['outbox'], thinkMs: 100, violation: /^outbox: / },
@@ -246,6 +245,5 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
 /** The mutants that the SQL checker searches for too, each with a theme. */
 export const CHECKER_THEMES: Partial<Record<Rule, string>> = {
   'TXN-23': 'jobs',
-  'TXN-24': 'jobs',
   'TXN-27': 'serial-ledger',
 };

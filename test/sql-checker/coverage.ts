@@ -20,7 +20,6 @@ export const COUNTERS = [
   'txnsTwoPhase',
   'txnRetries',
   'txnsReplayed',
-  'txnsBackdated',
   'statementRestarts',
   'deferralsUndone',
   'locksOptimistic',

@@ -1,8 +1,7 @@
 /**
  * The oracle of the simulator: Quorate's SQL layer in this process, with every shortcut off. It has no plan cache, no
  * lifted literals, no row programs, no latest reads and no buffered inserts. It runs on `LocalKv`, which neither
- * defers updates nor reserves reads. Nothing runs concurrently, so it never retries, replays, backdates a commit or
- * validates a filter.
+ * defers updates nor reserves reads. Nothing runs concurrently, so it never retries, replays or validates a filter.
  */
 import { Planner } from '../../sql/plan/planner.ts';
 import type { Plan, PlanRequest } from '../../sql/plan/statement-planner.ts';

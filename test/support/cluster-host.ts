@@ -78,7 +78,7 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
         user: 'quorate',
         database,
         parameters: new Map(),
-        // The scripts' output comes from the local KV, which has neither reservations nor backdated commits.
+        // The scripts' output comes from the local KV, which has no reservations and validates all reads.
         defaults: new Map([
           ['read_reservations', 'off'],
           ['backdate_commits', 'off'],

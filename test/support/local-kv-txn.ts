@@ -2,7 +2,7 @@
  * A transaction of `LocalKv`: its snapshot, its locks and the validation of its reads, which are recorded as spans. See
  * base/kv/kv-txn.ts for the contract of each method.
  *
- * Where the contract leaves a choice, it takes the plain one: it presumes, defers, prefetches and backdates nothing,
+ * Where the contract leaves a choice, it takes the plain one: it presumes, defers and prefetches nothing,
  * takes no constraint locks, keeps its spare locks, and validates all its reads.
  */
 import { assert, must } from '../../base/assert.ts';
@@ -396,10 +396,6 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   confirmLocks(): void {
     // No lock is optimistic.
-  }
-
-  noteLockingScan(): void {
-    // No commit is backdated.
   }
 
   get spareLocks(): KvSpareLocks {

@@ -276,8 +276,4 @@ function count(counters: Counters, { prepare }: Participant): void {
     reached('read lease: spared a vote');
     counters.readLeaseCommits++;
   }
-  if (prepare.commitAt !== undefined) {
-    reached('commit: was backdated');
-    counters.txnsBackdated++;
-  }
 }

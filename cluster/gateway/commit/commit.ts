@@ -3,7 +3,6 @@
  * never commit, and each new one is validated in full under a new id (TXN-11), so every remedy is safe.
  *
  *   refusal                                        remedy
- *   a read is stale, but valid a little earlier    commit at that earlier timestamp (TXN-24)
  *   a range has split or merged                    repeat, with the new ranges
  *   an older prepare record has read a key         wait for it, and repeat with the same age (TXN-14)
  *   a large commit covers a key                    the same
@@ -48,7 +47,6 @@ type Txn = {
   >;
   readonly reservations: Pick<TxnReservations, 'waitToWrite'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
-  mayBackdate(): boolean;
   readonly hasSeals: boolean;
   readonly isSealedCommit: boolean;
   clearCommit(): Promise<void>;
@@ -79,7 +77,6 @@ interface History {
   isCleared: boolean;
   /** An attempt whose age the next one keeps. */
   blocked: AttemptId | undefined;
-  backdated: Refusal | undefined;
 }
 
 /** It is never modified. */
@@ -88,7 +85,6 @@ const NO_HISTORY: History = {
   mayUseLeases: true,
   isCleared: false,
   blocked: undefined,
-  backdated: undefined,
 };
 
 /** Resolves to the commit timestamp. Throws `conflict`, `ambiguous`, `unavailable` or `overloaded`. */
@@ -105,12 +101,10 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     if (confirming !== undefined) await confirming;
     const locks = footprint.unwrittenLocks();
     const lockedKeys = isPromise(locks) ? await locks : locks;
-    const { blocked, backdated, mayUseLeases } = history;
+    const { blocked, mayUseLeases } = history;
     const attemptId = blocked === undefined ? newAttemptId(txn) : services.ids.sameAgeAs(blocked);
-    const commitAt = backdated?.backdateTo;
-    const mayBackdate = commitAt !== undefined || txn.mayBackdate();
     const passesSeals = isCleared || history.isCleared || ignoresSeals;
-    const plan = { attemptId, lockedKeys, mayUseLeases, passesSeals, mayBackdate, commitAt };
+    const plan = { attemptId, lockedKeys, mayUseLeases, passesSeals };
     const result = await admit(txn, plan);
     if (typeof result === 'number') return result;
     if (history === NO_HISTORY) history = { ...history, refusals: [] };
@@ -122,14 +116,12 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
 async function applyRemedy(
   txn: Txn,
   history: History,
-  { attemptId, commitAt }: AttemptPlan,
-  result: Refusal,
+  { attemptId }: AttemptPlan,
+  refusal: Refusal,
 ): Promise<void> {
   const { footprint, services } = txn;
   const { isLarge } = footprint.writes;
   const { refusals } = history;
-  // If a backdated attempt has a conflict too, the first conflict stands.
-  const refusal = result.reason === 'conflict' ? (history.backdated ?? result) : result;
   const { reason } = refusal;
   const repeats = refusals.filter((each) => each === reason).length;
   refusals.push(reason);
@@ -137,13 +129,10 @@ async function applyRemedy(
   const isTransient = TRANSIENT.has(reason) || (reason === 'aborted' && isLarge);
   const holder = holderOf(txn.options.group);
   const suspect = footprint.assumptions.find((each) => each.mayHaveCaused(refusal));
-  history.backdated =
-    commitAt === undefined && refusal.backdateTo !== undefined ? refusal : undefined;
   history.blocked = reason === 'blocked' && !isLarge ? attemptId : undefined;
 
   // The prepare records of the refused attempt would block the next one, and the locks that confirm an assumption.
-  if (history.backdated !== undefined) await txn.aborting;
-  else if (holder?.hasProof(refusal.key) === true && mayRepeat) {
+  if (holder?.hasProof(refusal.key) === true && mayRepeat) {
     await txn.aborting;
     // The leader may not have applied a new proof yet, or its deletion may have been aborted.
     const lost = await holder.verify();

@@ -47,10 +47,7 @@ export interface Participant {
 }
 
 /** What the commit loop chooses for each attempt. */
-export interface AttemptPlan extends Pick<
-  PrepareRequest,
-  'attemptId' | 'mayBackdate' | 'commitAt'
-> {
+export interface AttemptPlan extends Pick<PrepareRequest, 'attemptId'> {
   /** The result of `Footprint.unwrittenLocks`. */
   readonly lockedKeys: readonly Key[];
   readonly mayUseLeases: boolean;
@@ -168,8 +165,8 @@ export class Participants {
       fenceWrites: [],
       lockedKeys: [],
       grants: footprint.grants.of(range),
-      mayBackdate: this.#plan.mayBackdate,
-      commitAt: this.#plan.commitAt,
+      mayBackdate: undefined,
+      commitAt: undefined,
       optimisticLocks: undefined,
       presumed: undefined,
       deferred: [],

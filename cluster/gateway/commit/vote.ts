@@ -9,7 +9,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_ZERO, TS_MAX, minTimestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 import { KvError, SchemaMismatch, LeaderChange } from '../../../base/kv/kv-errors.ts';
 import type { CommittedReply, PreparedReply, RefusedReply } from '../../protocol/replies.ts';
 import { MOVED_TOO_OFTEN } from '../routing/by-range.ts';
@@ -55,7 +55,7 @@ const REASONS = [
 ] as const;
 
 /** A final no vote. */
-export interface Refusal extends Pick<RefusedReply, 'obstacle' | 'backdateTo' | 'blockedBy'> {
+export interface Refusal extends Pick<RefusedReply, 'obstacle' | 'blockedBy'> {
   readonly kind: 'refused';
   readonly reason: (typeof REASONS)[number];
   /** The client's error if there is no remedy. Undefined for a conflict at `key`. */
@@ -94,10 +94,7 @@ export function mainRefusal(votes: readonly Vote[]): Refusal | undefined {
   // Beside a silent participant, a repetition would only wait for its timeout again.
   const isAnswered = votes.every(({ kind }) => kind !== 'unknown');
   const reason = main.reason === 'blocked' && !isAnswered ? 'conflict' : main.reason;
-  // TXN-24: a backdated attempt needs a timestamp that every refusing range would accept.
-  const ts = all.reduce((low, { backdateTo = TS_ZERO }) => minTimestamp(low, backdateTo), TS_MAX);
-  const mayBackdate = reason === 'conflict' && isAnswered && ts > TS_ZERO;
-  return { ...main, reason, backdateTo: mayBackdate ? ts : undefined };
+  return { ...main, reason };
 }
 
 /** The prepare is resent at once if a reply names another leader, and otherwise after a pause. */
@@ -189,11 +186,11 @@ export function voteOf(services: VotingTxn['services'], sent: SendResult): Vote 
 function refusalOf({ router, recovery }: VotingTxn['services'], reply: RefusedReply): Refusal {
   switch (reply.reason) {
     case 'conflict': {
-      const { changedKey: key, isBlocked, backdateTo, blockedBy } = reply;
+      const { changedKey: key, isBlocked, blockedBy } = reply;
       const isLeftover = blockedBy !== undefined && recovery.hasAborted(blockedBy);
       const obstacle = isLeftover ? 'earlierCommit' : reply.obstacle;
       const reason = isBlocked === true ? 'blocked' : 'conflict';
-      return { kind: 'refused', reason, key, obstacle, backdateTo, blockedBy };
+      return { kind: 'refused', reason, key, obstacle, blockedBy };
     }
     case 'moved':
       router.learn(reply.descriptors);

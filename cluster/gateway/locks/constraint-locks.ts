@@ -40,8 +40,8 @@ type Txn = TxnContext<'shortcuts' | 'router' | 'contention'> & {
     'reads' | 'writes' | 'grants' | 'addAssumptions' | 'mark' | 'lastMark'
   >;
   peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
-  /** Advances the snapshot to the present, and throws like `lock`. Without `isNeeded`, it may leave the snapshot. */
-  catchUp(isNeeded: boolean): Promise<void>;
+  /** Advances the snapshot to the present, and throws like `lock`. */
+  catchUp(): Promise<void>;
   mayCatchErrors(): boolean;
 };
 
@@ -190,7 +190,7 @@ export class ConstraintLocks implements Assumptions, AssumedLocks {
         hasWaited ||
         (txn.mayCatchErrors() && txn.footprint.reads.count <= REVALIDATED_READS_MAX.value)
       )
-        await txn.catchUp(hasWaited);
+        await txn.catchUp();
     } else {
       await this.#locks.confirmBefore([]);
       const options = { strength, timeoutMs, wait: 'block', alsoRead: keys } as const;
@@ -201,7 +201,7 @@ export class ConstraintLocks implements Assumptions, AssumedLocks {
       const newer = tried ?? (await this.#request(lockKeys, options));
       const seen = newer.size === 0 ? [] : await txn.peek([...newer.keys()], table);
       if ([...newer.values()].some((exists, i) => exists !== (seen[i] !== undefined)))
-        await txn.catchUp(true);
+        await txn.catchUp();
     }
     for (const key of lockKeys) (this.#granted ??= new Map()).set(key, strength);
   }

@@ -58,7 +58,6 @@ export class FollowerReads {
   #saved:
     | { readonly request: SnapshotRead; readonly reply: ReadReply; readonly ts: Timestamp }
     | undefined;
-  mayJoinFurtherRounds = true;
   /** The buffers of the transaction's open prefetches. */
   buffers: Set<ReadBuffer> | undefined;
   /** See `KvPrefetcher.remoteReads`. */
@@ -185,7 +184,7 @@ export class FollowerReads {
       return this.#request(descriptor, request);
     }
     if (plan.waitsFor === 'closing') {
-      const closing = must(access.rounds).awaitClosing(rangeId, ts, this.mayJoinFurtherRounds);
+      const closing = must(access.rounds).awaitClosing(rangeId, ts);
       return this.#sendAfter(closing, descriptor, request);
     }
     const startMs = meter?.trace?.clock.monotonicMs() ?? 0;

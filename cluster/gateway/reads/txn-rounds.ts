@@ -92,15 +92,15 @@ export class TxnRounds {
    * Waits for a reply that may close the range at `ts`, which must not be above this node's clock. Returns undefined if
    * the read should go to the leader instead.
    */
-  awaitClosing(range: RangeId, ts: Timestamp, mayJoin: boolean): Promise<void> | undefined {
+  awaitClosing(range: RangeId, ts: Timestamp): Promise<void> | undefined {
     const { cancellation } = this.#txn;
     if (cancellation.isCancelled) return undefined;
-    const answered = this.#replyFor(range, ts, mayJoin);
+    const answered = this.#replyFor(range, ts);
     const closing = answered && untilCancelled(answered, cancellation);
     return closing && (cancellation.meter?.roundTrip(closing) ?? closing);
   }
 
-  #replyFor(range: RangeId, ts: Timestamp, mayJoin: boolean): Promise<void> | undefined {
+  #replyFor(range: RangeId, ts: Timestamp): Promise<void> | undefined {
     const isNewSnapshot = ts > this.#ts;
     if (isNewSnapshot) {
       this.#ts = ts;
@@ -111,7 +111,7 @@ export class TxnRounds {
       const answered = round.awaitRange(range);
       if (answered !== undefined || round.wasRefused(range)) return answered;
     }
-    if (!mayJoin || this.#missed.includes(range) || this.#missed.length >= FURTHER_ROUNDS_MAX.value)
+    if (this.#missed.includes(range) || this.#missed.length >= FURTHER_ROUNDS_MAX.value)
       return undefined;
     reached('opening round: a read needed a further round');
     this.#missed.push(range);

@@ -14,7 +14,6 @@ const NAMES: Partial<Record<RangeRequest['kind'], string>> = {
   vote: 'recovery',
   checkGrant: 'check locks',
   awaitCommit: 'await commit',
-  recordReads: 'record reads',
 };
 
 const REPLIES: Partial<Record<RangeReply['kind'], string>> = {

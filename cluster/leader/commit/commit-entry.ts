@@ -60,13 +60,6 @@ export function proposeCommit(
     sinceMs: env.responsive.nowMs(),
     waiters: [],
   };
-  const { recentReads } = leader;
-  if (recentReads !== undefined) {
-    recentReads.noteWrites(txnId, holder.keys, ts, env.clock.monotonicMs());
-    // The reads of a prepare record are recorded with its decision, which has the commit timestamp.
-    if (onePhase) recentReads.noteSpans([...commit.reads, ...reads], ts);
-    recentReads.noteKeys(job.programReads ?? [], ts);
-  }
   const { anchor, span, participants } = commit;
   const rowBytesMax = rowBytesMaxFor(writes, stagedParts);
   const command: Command = onePhase
@@ -159,19 +152,10 @@ function planEarlyReply(
   leader.earlyReplies.add({ gateway, index, holder, send });
 }
 
-function timestampOf({ replica, leader, commit, snapshot }: CommitJob): Timestamp {
+function timestampOf({ replica, commit, snapshot }: CommitJob): Timestamp {
   const { hlc } = replica.host;
-  if (commit.commitAt !== undefined) {
-    hlc.forward(commit.commitAt);
-    return commit.commitAt;
-  }
   if (snapshot !== undefined) hlc.forward(snapshot);
   if (commit.othersTs !== undefined) hlc.forward(commit.othersTs);
-  if (leader.recentReads !== undefined) {
-    leader.recentReads.cover(leader.guard.coveredCount, hlc.read());
-    // Leave a timestamp free between all earlier reads and this write, for a commit that is backdated (TXN-24).
-    hlc.next();
-  }
   return hlc.next();
 }
 

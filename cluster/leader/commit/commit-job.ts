@@ -68,8 +68,6 @@ export interface CommitJob {
   hasLoaded: boolean;
   /** The encoded result of the latest run of a row program from another node. */
   result: Uint8Array | undefined;
-  /** `LeaderTxn.readKeys` of the latest run of the row programs. */
-  programReads: readonly Key[] | undefined;
 }
 
 /**

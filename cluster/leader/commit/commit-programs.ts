@@ -58,7 +58,6 @@ function runAll(job: CommitJob): readonly Write[] | CommitWait | RangeReply {
     if (outcome === false || !hasWritten) return refused('elsewhere');
     if (outcome !== true) job.result = outcome;
   }
-  job.programReads = txn.readKeys;
   const writes = txn.takeWrites();
   // Flow control cannot know beforehand how much a program writes. An ordinary transaction waits for its turn.
   if (job.isAutocommit && isBulkWrite(writes) && replica.raft.isCongested())

@@ -11,8 +11,7 @@
  * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
- *    excludes do not count (TXN-20, filtered-reads.ts). A backdated attempt is validated at its own timestamp instead
- *    (TXN-24, backdated-commit.ts).
+ *    excludes do not count (TXN-20, filtered-reads.ts).
  * 5. Refuse if another transaction has reserved a written key (TXN-22), or has sealed a read of it (TXN-63). Check
  *    that a gather began after the last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
@@ -37,7 +36,6 @@ import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import { isPublishedByAppends, oncePublished } from '../../replica/publication.ts';
 import { horizonAt } from '../../replica/range-state.ts';
 import type { Replica } from '../../replica/replica.ts';
-import { isValidAt, keepRecordOfReads, withBackdateHint } from './backdated-commit.ts';
 import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, CommitKeys } from './commit-job.ts';
 import { isWait, waitForValidation, waitUntil } from './commit-job.ts';
@@ -75,7 +73,6 @@ export function prepareTxn(
   leader: LeaderState,
   request: PrepareRequest,
 ): MaybePromise<RangeReply> {
-  if (request.mayBackdate === true) keepRecordOfReads(replica, leader);
   const job: CommitJob = {
     replica,
     leader,
@@ -94,7 +91,6 @@ export function prepareTxn(
     turn: undefined,
     hasLoaded: false,
     result: undefined,
-    programReads: undefined,
   };
   const ticket = job.isGathered ? undefined : request.presumed?.ticket;
   return ticket === undefined ? commit(job) : commitAfter(job, waitUntil(gather(job, ticket)));
@@ -160,18 +156,16 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const changes = checkConditions(job);
   if ('kind' in changes) return changes;
   const filtered = applyFilters(job, footprint);
-  if (filtered === undefined) return readConflict(undefined);
   if ('kind' in filtered) return filtered;
   const { reads, checked, kept } = filtered;
   const obstacle = findObstacle(job, checked);
-  if (obstacle !== undefined)
-    return obstacle.kind === 'wait' ? obstacle : withBackdateHint(job, obstacle);
+  if (obstacle !== undefined) return obstacle;
   const { mvcc } = job.replica.host;
   const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
   const holds = isDiskChecked ? revalidateInMemory(job, reads) : validateReads(job, reads);
   if (isPromise(holds))
     return waitForValidation(refusalUnless(holds, job, reads), mvcc.freezeCount());
-  if (!holds) return withBackdateHint(job, invalidReads(job, reads));
+  if (!holds) return invalidReads(job, reads);
   const writes = mergeWrites(footprint.writes, changes);
   const leased = job.leader.keyLeases.whenFree(job.commit.stagedParts > 0 ? undefined : writes);
   if (leased !== undefined)
@@ -254,6 +248,9 @@ function checkPreconditions({
   snapshot,
   after,
 }: CommitJob): RangeReply | undefined {
+  // A gateway of release 8 has asked its other participants to vote at this past timestamp, and to validate only up
+  // to it. A vote at a new timestamp would commit the attempt above what they have validated.
+  if (commit.commitAt !== undefined) return readConflict(undefined);
   const { state } = replica;
   const { descriptor } = state;
   const isHere = commit.generation === descriptor.generation && spanCovers(descriptor, commit.span);
@@ -342,17 +339,14 @@ interface Filtered {
   readonly kept: CommitKeys;
 }
 
-/** The reads of a backdated attempt are all validated here. Returns undefined if such an attempt is invalid. */
-function applyFilters(job: CommitJob, footprint: CommitKeys): Filtered | CommitWait | undefined {
+function applyFilters(job: CommitJob, footprint: CommitKeys): Filtered | CommitWait {
   const { replica, leader, commit, snapshot } = job;
-  const { commitAt } = commit;
-  if (snapshot === undefined || (commitAt === undefined && !hasFilters(commit.reads))) {
+  if (snapshot === undefined || !hasFilters(commit.reads)) {
     return { reads: commit.reads, checked: footprint, kept: footprint };
   }
   const rows = new Set<Key>();
   const asked = { request: job.asked, reads: commit.reads, fromTs: snapshot };
-  if (commitAt !== undefined && !isValidAt(job, commitAt, rows)) return undefined;
-  const reads = commitAt === undefined ? unsettledReads(replica, leader, asked, rows) : [];
+  const reads = unsettledReads(replica, leader, asked, rows);
   if (reads instanceof Promise) return waitForValidation(reads.then(() => undefined));
   const { writes, stagedSpans } = footprint;
   // The record gets plain spans, so that it does not keep the filters in memory.
@@ -410,9 +404,8 @@ function areReadsCovered(
 ): boolean {
   if (leader.guard.tryCover(replica)) return true;
   if (!replica.host.settings.shortcuts['covered-reads']) return false;
-  // A read does not list its schema fences. A commit can be backdated only past reads that a gather here has covered.
-  const isSpecial = commit.fenceWrites.length > 0 || leader.recentReads !== undefined;
-  if (isSpecial || stagedSpans.length > 0) return false;
+  // A read does not list its schema fences.
+  if (commit.fenceWrites.length > 0 || stagedSpans.length > 0) return false;
   const keys = writes.map(({ key }) => key);
   if (!leader.guard.areCoveredFor(commit.txnId, keys)) return false;
   reached('latest reads: a write needed no gather, although the range had some');

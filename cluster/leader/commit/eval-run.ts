@@ -73,7 +73,6 @@ export function runAndCommit(
     turn: undefined,
     hasLoaded: false,
     result: undefined,
-    programReads: undefined,
   };
   // If latest reads require a gather anyway (TXN-5), the commit performs it once its keys are known. That gather also
   // serves as the transaction's initial one.

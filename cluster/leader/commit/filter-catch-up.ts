@@ -54,13 +54,12 @@ export class FilterCatchUp {
 
   async #pass(reads: readonly FilteredRead[]): Promise<void> {
     const { hlc, mvcc } = this.#replica.host;
-    const { pending, recentReads } = this.#leader;
-    // Every write at or below `upTo` is applied. A new one is above the clock, and cannot be backdated past this read.
+    const { pending } = this.#leader;
+    // Every write at or below `upTo` is applied. A new one is above the clock.
     let upTo = hlc.read();
     for (const read of reads)
       for (const { ts } of pending.writersOf(read, TS_MAX))
         upTo = minTimestamp(upTo, justBefore(ts));
-    recentReads?.noteSpans(reads, upTo);
     const isChanged = await mvcc.hasNewerInAny(reads, this.#snapshot);
     for (const read of reads) {
       const after = this.validUpTo.get(read) ?? this.#snapshot;

@@ -11,16 +11,10 @@ import { abandon, isPromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import {
-  isExistenceCheck,
-  isPoint,
-  keyAfter,
-  pointSpan,
-  spanContains,
-} from '../../../base/span.ts';
+import { isExistenceCheck, isPoint, keyAfter, pointSpan } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
-import { ROW_END, TABLES_SPAN, isFenceKey } from '../../../base/kv/keyspace.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import { ROW_END } from '../../../base/kv/keyspace.ts';
 import type { FilteredRead, RowMatcher } from '../../../base/kv/read-filter.ts';
 import { FILTER_STEPS_MAX, attempt, isUnaffected } from '../../../base/kv/read-filter.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
@@ -102,28 +96,6 @@ function startCatchUp(
   );
 }
 
-/**
- * Returns a timestamp below which all the reads are still valid (TXN-24): that of the first applied or pending write
- * that affects one, or `TS_MAX`. Returns 0 if that cannot be determined, or if the write is not to a table.
- */
-export function firstInvalidation(
-  replica: Replica,
-  pending: PendingWrites,
-  { reads, fromTs }: { readonly reads: readonly FilteredRead[]; readonly fromTs: Timestamp },
-  indexedRows: Set<Key>,
-): Timestamp {
-  if (fromTs < replica.host.mvcc.windowFloor() || fromTs < replica.state.threshold) return TS_ZERO;
-  const check = new FilterCheck(replica, pending, fromTs, indexedRows);
-  return reads.reduce((first, read) => minTimestamp(first, check.firstInvalidation(read)), TS_MAX);
-}
-
-/** An existence check is affected only by a deletion (TXN-18). */
-const EXISTENCE: RowMatcher = {
-  rowKeyOf: (key) => key,
-  matches: () => true,
-  hasSameColumns: () => true,
-};
-
 class FilterCheck {
   readonly #replica: Replica;
   readonly #pending: PendingWrites;
@@ -176,46 +148,6 @@ class FilterCheck {
     else if (isPending) reached('filter: pending writes did not affect the read');
     else reached('filter: applied writes did not affect the read');
     return key;
-  }
-
-  firstInvalidation(read: FilteredRead): Timestamp {
-    const { host, state } = this.#replica;
-    const span = isExistenceCheck(read) ? pointSpan(read.start) : read;
-    const keys = this.#pending.keysIn(span, Math.max(0, this.#versionsLeft));
-    if (keys === undefined) return TS_ZERO;
-    for (let { start } = span; start < span.end;) {
-      const key = host.mvcc.firstNewerInMemory({ start, end: span.end }, this.fromTs);
-      if (key === undefined) break;
-      if (keys.push(key) > this.#versionsLeft) return TS_ZERO;
-      start = keyAfter(key);
-    }
-    if (keys.length === 0) return TS_MAX;
-    const matcher = isExistenceCheck(read) ? EXISTENCE : this.#matcherOf(read);
-    let first = TS_MAX;
-    for (const key of keys) {
-      if (matcher !== undefined && this.#isUnaffected(matcher, key)) continue;
-      if (!spanContains(TABLES_SPAN, key) || isFenceKey(key, state.descriptor.start))
-        return TS_ZERO;
-      first = minTimestamp(first, this.#firstWriteOf(key));
-    }
-    return first;
-  }
-
-  /** Returns the timestamp of the key's first version after the snapshot, or a lower bound if it is pending. */
-  #firstWriteOf(key: Key): Timestamp {
-    const { mvcc } = this.#replica.host;
-    const writers = this.#pending.writersOf(pointSpan(key), TS_MAX);
-    let first = writers.reduce((lowest, { ts }) => minTimestamp(lowest, ts), TS_MAX);
-    let version = mvcc.newest(key);
-    while (version !== undefined && version.ts > this.fromTs) {
-      if (!this.#charge(undefined)) return TS_ZERO;
-      first = minTimestamp(first, version.ts);
-      const older = mvcc.versionAt(key, (version.ts - 1) as Timestamp);
-      // A version that is only on disk is older than the snapshot.
-      if (isPromise(older)) abandon(older);
-      version = isPromise(older) ? undefined : older;
-    }
-    return first;
   }
 
   #matcherOf({ filter }: FilteredRead): RowMatcher | undefined {

@@ -46,8 +46,6 @@ const STOPPED = new KvError('unavailable', 'the row program cannot continue at t
 export class LeaderTxn implements RowTxn {
   /** Set if the program was stopped by something that it has to wait for. */
   obstacle: Obstacle | undefined;
-  /** The keys that the programs have read. They are collected only while the leader records reads (TXN-24). */
-  readKeys: Key[] | undefined;
   /** Every check is made at once, because its keys are here. */
   readonly presumptions = undefined;
   readonly #replica: Replica;
@@ -189,7 +187,6 @@ export class LeaderTxn implements RowTxn {
 
   #newest(key: Key): { value: Uint8Array | null | undefined; ts?: Timestamp } | undefined {
     for (const write of this.#writes) if (write.key === key) return write;
-    if (this.#leader.recentReads !== undefined) (this.readKeys ??= []).push(key);
     const { pending } = this.#leader;
     const inFlight = pending.size === 0 ? undefined : pending.inFlight(key);
     if (inFlight !== undefined && 'value' in inFlight) return inFlight;

@@ -459,11 +459,6 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     );
     return isPromise(raised) ? readAgainAfter(raised, job) : raised;
   }
-  if (leader.recentReads !== undefined) {
-    leader.recentReads.noteKeys(unskippedKeys(job), snapshot);
-    leader.recentReads.noteKeys(request.alsoRead, snapshot);
-    if (isMoving) leader.recentReads.noteSpans(request.revalidate, snapshot);
-  }
   let isRevalidated = true;
   let changedKey: Key | undefined;
   if (isMoving && request.revalidate.length > 0) {

@@ -25,13 +25,11 @@ export interface Published {
 /**
  * Tries to close the range at a published timestamp. Returns the log position that a replica must have applied to read
  * at that timestamp. Returns undefined if this replica is not a serving leader, or a write at or below the timestamp is
- * still possible, which includes a backdated one (TXN-24).
+ * still possible.
  */
 export function tryCloseTimestamp(replica: Replica, published: Published): LogPosition | undefined {
   const { leaderState: leader } = replica;
   if (leader === undefined || !excludesNewWrites(replica, published)) return undefined;
-  const nowMs = replica.host.env.clock.monotonicMs();
-  if (leader.recentReads?.isHeldBelow(published.ts, nowMs) === true) return undefined;
   const { appliedIndex: index, appliedTerm: term } = replica.state;
   return isBroken('TXN-19') ? { index, term } : closedPositionFor(replica, leader, published.ts);
 }

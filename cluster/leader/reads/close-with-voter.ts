@@ -45,7 +45,7 @@ export function closeForVoter(
   // Reads of undecided keys still come here, and should not have to wait for the read ceiling as well.
   if (leader.pending.size > 0) replica.keepCeilingAhead(leader, ts);
   const inFlight = inFlightWrites(replica, leader);
-  if (inFlight === undefined || !tryRecordClosing(replica, leader, ts, isNeeded)) return undefined;
+  if (inFlight === undefined) return undefined;
   if (isNeeded) leader.watch.noteRound(voter);
   const { rangeId, descriptor, appliedIndex: index } = replica.state;
   return { rangeId, term: leader.term, generation: descriptor.generation, index, inFlight };
@@ -69,23 +69,6 @@ function leaderWith(replica: Replica, voter: NodeId): LeaderState | undefined {
   if (!isOneOfFewVoters(state.descriptor, voter) || leader.hasProposed('replicas'))
     return undefined;
   return leader;
-}
-
-/**
- * TXN-24: closing counts as a read of the whole range, and can keep a commit from being backdated. Where commits need
- * that, the range is closed only if a read at the leader would close it too.
- */
-function tryRecordClosing(
-  replica: Replica,
-  { recentReads, pending }: LeaderState,
-  ts: Timestamp,
-  isNeeded: boolean,
-): boolean {
-  if (recentReads === undefined) return true;
-  const nowMs = replica.host.env.clock.monotonicMs();
-  if (recentReads.wasConsulted && (!isNeeded || pending.hasAtOrBelow(ts))) return false;
-  if (!isNeeded && recentReads.isHeldBelow(ts, nowMs)) return false;
-  return recentReads.tryClose(ts, nowMs);
 }
 
 function inFlightWrites({ state }: Replica, { pending }: LeaderState): InFlightWrites | undefined {

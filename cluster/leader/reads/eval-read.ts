@@ -61,10 +61,6 @@ export function readRows(
   if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
   if (blocked !== undefined) return blocked;
 
-  const latest = ts === 0 ? leader.guard.readCount : 0;
-  if (request.kind === 'scan') leader.recentReads?.noteSpans([request.span], ts, latest);
-  else if (request.nonTransactional === undefined)
-    leader.recentReads?.noteKeys(request.keys, ts, latest);
   const at: ReadAt =
     ts === 0
       ? { ts: replica.host.hlc.read(), closedBehind: undefined }
@@ -83,9 +79,6 @@ export function closedPositionFor(
   ts: Timestamp,
 ): LogPosition | undefined {
   if (leader.pending.hasAtOrBelow(ts)) return undefined;
-  // TXN-24: the leader will not see the reads that followers serve.
-  if (leader.recentReads?.tryClose(ts, replica.host.env.clock.monotonicMs()) === false)
-    return undefined;
   const { appliedIndex: index, appliedTerm: term } = replica.state;
   return { index, term };
 }
@@ -118,7 +111,6 @@ export function revalidate(
   if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
   if (blocked !== undefined) return blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
-  leader.recentReads?.noteSpans(request.spans, toTs);
   const isWidened = replica.fences.firstWidened(request.wholeRows, fences, fromTs) !== undefined;
   const same = !isWidened && areUnchanged(replica, { reads, fences }, fromTs);
   const reply = thenMaybe(same, (isSame) => {

@@ -49,8 +49,8 @@ const EVERYTHING: ReadKeys = { span: { start: KEY_MIN, end: KEY_MAX } };
 
 export class LatestReadGuard {
   /** The number of latest reads admitted in this term. They are numbered from 1. */
-  readCount = 0;
-  /** The value of `readCount` when the most recent completed gather began. */
+  #readCount = 0;
+  /** The value of `#readCount` when the most recent completed gather began. */
   #coveredReads = 0;
   readonly #guarded = new ChurnMap<GuardedKeys, true>();
   readonly #keyCounts = new ChurnMap<Key, number>();
@@ -67,7 +67,7 @@ export class LatestReadGuard {
     if (isFull) [this.#uncovered, this.#uncoveredKeys] = [[], sizeOf(EVERYTHING)];
     this.#uncovered.push({
       read: isFull ? EVERYTHING : read,
-      number: ++this.readCount,
+      number: ++this.#readCount,
       round: clock.lastBegun,
       origin: isFull ? undefined : origin,
     });
@@ -99,14 +99,9 @@ export class LatestReadGuard {
     });
   }
 
-  /** The number of the last latest read that a completed gather covers. */
-  get coveredCount(): number {
-    return this.#coveredReads;
-  }
-
   /** Whether a latest read has been admitted since the last completed gather began. */
   get needsGather(): boolean {
-    return this.#coveredReads < this.readCount && !isBroken('TXN-5');
+    return this.#coveredReads < this.#readCount && !isBroken('TXN-5');
   }
 
   /**
@@ -115,9 +110,9 @@ export class LatestReadGuard {
    */
   tryCover(replica: GuardedReplica): boolean {
     if (!this.needsGather) return true;
-    if (replica.canGatherAlone()) this.#coveredReads = this.readCount;
+    if (replica.canGatherAlone()) this.#coveredReads = this.#readCount;
     this.dropCovered(replica.host.clock);
-    return this.#coveredReads === this.readCount;
+    return this.#coveredReads === this.#readCount;
   }
 
   /**
@@ -125,7 +120,7 @@ export class LatestReadGuard {
    * replies.
    */
   async gather(clock: QuorumClock): Promise<void> {
-    const before = this.readCount;
+    const before = this.#readCount;
     await clock.tryGather();
     this.#coveredReads = Math.max(this.#coveredReads, before);
   }

@@ -84,11 +84,6 @@ export class ReadLeaseTable {
     return isBroken('TXN-38') ? TS_ZERO : floor;
   }
 
-  /** Returns whether a write at `ts` would lie in or below a lease. */
-  forbids(writes: readonly Write[], ts: Timestamp): boolean {
-    return this.#written(writes, []).some(({ until }) => ts <= until);
-  }
-
   /**
    * Ends all leases, because the range's keys or its leader are about to change. Returns the timestamp that the next
    * writes must exceed.

@@ -31,10 +31,9 @@ import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /** The part of a transaction that these operators use. A rehearsal has its own (sql/plan/rehearsal.ts). */
-export type RowLocker = Pick<
-  KvTxn,
-  'lock' | 'noteLockingScan' | 'wrote' | 'getMany' | 'haveRows' | 'largeValues'
-> & { readonly spareLocks: Pick<KvSpareLocks, 'lockCount' | 'releaseCount' | 'add' | 'keep'> };
+export type RowLocker = Pick<KvTxn, 'lock' | 'wrote' | 'getMany' | 'haveRows' | 'largeValues'> & {
+  readonly spareLocks: Pick<KvSpareLocks, 'lockCount' | 'releaseCount' | 'add' | 'keep'>;
+};
 
 const LOCKS_AT_ONCE = threshold('lock-operators.LOCKS_AT_ONCE', 2048, 1);
 
@@ -245,7 +244,6 @@ export class LockOperator implements Operator {
     for (;;) {
       if (this.#batch.length === 0) {
         const batch = yield* this.#input.next();
-        this.#txn.noteLockingScan();
         if (batch === undefined) return undefined;
         this.#batch = batch;
       }
@@ -275,7 +273,6 @@ export class LockOperator implements Operator {
         yield* this.#lock(this.#unwritten(rest.splice(0, size)), moved);
       else {
         const batch = yield* this.#input.next();
-        this.#txn.noteLockingScan();
         if (batch === undefined) isEnded = true;
         else rest = rest.concat(batch);
       }

@@ -148,7 +148,6 @@ export class SkipLockedOperator implements Operator {
     if (!reads.isClaim || reads.hasTaken) return;
     if (txn.snapshotTs !== reads.firstTs) throw rowChanged();
     reads.isClaim = false;
-    txn.noteLockingScan();
   }
 
   #noteReturned(rows: Batch): void {
@@ -168,7 +167,6 @@ export class SkipLockedOperator implements Operator {
     const found = yield* this.#input.next();
     const batch = found && unwrittenRows(found, this.#targets, written);
     reads.firstTs ??= txn.snapshotTs;
-    txn.noteLockingScan();
     const returned = this.#returned;
     if (returned === undefined) return batch;
     return batch?.filter((row) => !returned.has(this.#identityOf(row)));

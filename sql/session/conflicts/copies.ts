@@ -92,7 +92,7 @@ export function* asCopy<T>(
   if (facts !== undefined && !routines.isRunning) facts.isExempt = true;
   const isAlone = reruns.isAlone && !block.isExplicit && block.isFresh && !routines.isRunning;
   const isPast = readsPast(ctx, kind);
-  const isAtSnapshot = kind === 'new table' && settings.config.backdatesCommits && !reruns.isRerun;
+  const isAtSnapshot = kind === 'new table' && settings.config.exemptsCopies && !reruns.isRerun;
   const isAskedPast = isPast && settings.config.hasHistoricalCopies;
   copies.isUnreserved = isAlone && (isAskedPast || isAtSnapshot);
   if (!isPast) copies.releaseSnapshot(block.txn);
@@ -105,7 +105,7 @@ export function* asCopy<T>(
 function readsPast({ reruns, settings: { config } }: CopyContext, kind: CopyKind): boolean {
   if (reruns.isRerun || kind === 'mixed') return false;
   if (config.hasHistoricalCopies) return true;
-  const isRelaxed = config.backdatesCommits && config.chosenIsolation !== 'serializable';
+  const isRelaxed = config.exemptsCopies && config.chosenIsolation !== 'serializable';
   return isRelaxed && kind === 'concurrent refresh';
 }
 
@@ -143,7 +143,7 @@ export function forgetSources(
   // The statements after an advisory lock must follow its previous holder.
   if (block.isBehindAdvisoryLock || (block.hasNewAdvisoryLock && !canAdvance(block))) return;
   txn.sources.forgetPast();
-  if (!settings.config.backdatesCommits) return;
+  if (!settings.config.exemptsCopies) return;
   // These three become writes later in the commit.
   if (notifications.count > 0 || drawOrder.hasId || catalog.roleDependencies.hasPendingEdits)
     return;

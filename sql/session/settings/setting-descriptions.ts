@@ -5,7 +5,7 @@
 export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   application_name: 'Name of the client application, as shown in pg_stat_activity.',
   backdate_commits:
-    'Whether a copy into a new table, a concurrent refresh or a transaction block with a locking scan may be ordered before a concurrent write to what it read, instead of aborting.',
+    'Whether a copy into a new table or a concurrent refresh may be ordered before concurrent writes to its sources, instead of making those writers wait. It affects no other transaction.',
   bytea_output: 'Text format of bytea values: hex or escape.',
   check_function_bodies: 'Whether CREATE FUNCTION and CREATE PROCEDURE validate the body.',
   client_connection_check_interval:

@@ -82,7 +82,7 @@ export interface ParsedSettings {
   readonly minMessageLevel: string;
   readonly isDefaultReadOnly: boolean;
   readonly isReplayOn: boolean;
-  readonly backdatesCommits: boolean;
+  readonly exemptsCopies: boolean;
   readonly hasHistoricalCopies: boolean;
   readonly isTracing: boolean;
   readonly rowPrograms: 'on' | 'off' | 'always';
@@ -634,7 +634,7 @@ export class Settings {
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
       rowPrograms: this.show('row_programs') as ParsedSettings['rowPrograms'],
       hasHistoricalCopies: this.show('historical_copies') === 'on',
-      backdatesCommits: this.show('backdate_commits') === 'on',
+      exemptsCopies: this.show('backdate_commits') === 'on',
       isTracing: this.show('transaction_trace') === 'on',
       isReplayOn: this.show('transaction_replay') === 'on',
       isRowSecurityOn: this.show('row_security') === 'on',

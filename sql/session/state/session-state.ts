@@ -179,11 +179,6 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The most recently cached roles. */
   #roles: RolesDescriptor;
-  /** An autocommit statement is retried instead. The holder of an advisory lock must follow the previous holder. */
-  readonly #mayBackdate = (): boolean =>
-    this.block?.isExplicit !== false &&
-    !this.advisory.isInUse &&
-    this.settings.parsed.backdatesCommits;
   readonly #isInBlock = (): boolean => this.block?.isExplicit === true;
   readonly #isSealing = (): boolean => isSealing(this);
   readonly #lockTimeoutMs = (): number => this.settings.parsed.lockTimeoutMs;
@@ -413,7 +408,6 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     const repeats = isQuery || isReadOnly ? undefined : this.reruns.repeatedId(isExplicit);
     const { group } = this.advisory;
     const { signal } = this;
-    const mayBackdate = this.#mayBackdate;
     const txn =
       within?.txn ??
       kv.begin({
@@ -425,7 +419,6 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         group,
         asOf,
         skipsRowLocks,
-        mayBackdate,
         // A replay does not set presumed checks aside.
         mayPresume:
           mayPresume === true && !this.reruns.isDue && this.recorder.response === undefined,

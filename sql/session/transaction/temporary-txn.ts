@@ -223,10 +223,6 @@ export class TemporaryTxn implements SessionTxn {
     return { taken, skipped: [], tried };
   }
 
-  noteLockingScan(): void {
-    this.#txn.noteLockingScan();
-  }
-
   put(key: Key, value: Uint8Array, table: Fence): MaybePromise<void> {
     if (!isTemporaryTable(table)) return this.#txn.put(key, value, table);
     this.#write(key, value);

@@ -1,6 +1,6 @@
 /**
- * A workload that tests locking scans (TXN-23) and backdated commits (TXN-24). Producers add parcels to lots without
- * reading anything. Clerks count a lot's parcels with a locking scan, and store the count as the lot's next tally.
+ * A workload that tests locking scans (TXN-23). Producers add parcels to lots without reading anything.
+ * Clerks count a lot's parcels with a locking scan, and store the count as the lot's next tally.
  * Observers read both. A clerk that comes after an observer must have counted every parcel that the observer saw.
  */
 import type { SimClient } from '../client.ts';

@@ -499,3 +499,16 @@ describe('deferred row programs', () => {
     expect(await reading).toBe('x');
   });
 });
+
+describe('a gateway of release 8', () => {
+  it.each([true, false])(
+    'gets no vote at a timestamp of its own (one phase: %s)',
+    async (onePhase) => {
+      const writes = [{ key: a, value: Buffer.from('x') }];
+      const readTs = bench.hlc.read();
+      const vote = prepare({ onePhase, writes, readTs, commitAt: bench.hlc.next() });
+      expect(await settled(vote)).toMatchObject({ kind: 'refused', reason: 'conflict' });
+      expect(bench.log).toHaveLength(0);
+    },
+  );
+});
