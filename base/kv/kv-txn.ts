@@ -351,6 +351,8 @@ export interface BeginOptions {
    * commit validates those reads, so whichever of the two commits later gets a conflict.
    */
   readonly skipsRowLocks?: boolean | undefined;
+  /** If true, the commit does not wait for seals (TXN-63). Their holders then get a conflict at their commits. */
+  readonly passesSeals?: boolean | undefined;
   /** Asks for `KvTxn.presumptions`. The transaction must consist of one statement, and commit when that ends. */
   readonly mayPresume?: boolean | undefined;
   /** Tells whether a conflict would now lead to a retry or a replay. Only then may locks be optimistic (TXN-34). */

@@ -172,14 +172,14 @@ describe("etcd's keys", () => {
   });
 
   it.each(['DEFERRED', 'IMMEDIATE'])(
-    'is not stalled by a paused SQL transaction (%s)',
+    'is not stalled by a paused SERIALIZABLE transaction (%s)',
     async (mode) => {
       const etcd = await EtcdSetting.start({}, 1);
       const { setting } = etcd;
       await etcd.put(1, 'a', '1');
       const client = await etcd.settle(setting.connect(1));
       await setting.all(client, [
-        'BEGIN',
+        'BEGIN ISOLATION LEVEL SERIALIZABLE',
         `SET CONSTRAINTS ALL ${mode}`,
         `UPDATE coord.kv SET value = 'sql' RETURNING version`,
       ]);
@@ -189,6 +189,28 @@ describe("etcd's keys", () => {
       await etcd.put(1, 'a', '2');
       expect(setting.world.nowMs - startMs).toBeLessThan(1200);
       expect(await setting.all(client, ['COMMIT'])).toEqual(['40001']);
+      expect(await etcd.pairs(1, 'a')).toEqual(['a=2']);
+    },
+  );
+
+  it.each(['DEFERRED', 'IMMEDIATE'])(
+    'waits only for the keys of a sealed block (%s)',
+    async (mode) => {
+      const etcd = await EtcdSetting.start({}, 1);
+      const { setting } = etcd;
+      await etcd.put(1, 'a', '1');
+      const client = await etcd.settle(setting.connect(1));
+      await setting.all(client, [
+        'BEGIN',
+        `SET CONSTRAINTS ALL ${mode}`,
+        `UPDATE coord.kv SET value = 'sql' WHERE key = 'a'`,
+      ]);
+      const startMs = setting.world.nowMs;
+      await etcd.put(1, 'b', '1');
+      expect(setting.world.nowMs - startMs).toBeLessThan(600);
+      const committing = client.run('SELECT pg_sleep(2)').then(() => client.run('COMMIT'));
+      await etcd.put(1, 'a', '2');
+      expect(await etcd.settle(committing)).toBe('COMMIT');
       expect(await etcd.pairs(1, 'a')).toEqual(['a=2']);
     },
   );

@@ -94,7 +94,8 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
   const isCleared = footprint.writes.isLarge && txn.hasSeals;
   if (isCleared) await txn.waitInCommit(() => txn.clearCommit());
   const ignoresSeals =
-    txn.options.skipsRowLocks === true && services.version.current >= SAFE_DEFAULTS_VERSION;
+    (txn.options.passesSeals ?? txn.options.skipsRowLocks) === true &&
+    services.version.current >= SAFE_DEFAULTS_VERSION;
   for (let history = NO_HISTORY; ;) {
     if (footprint.presumed !== undefined) await footprint.presumed.beforeAttempt();
     const confirming = footprint.unconfirmed?.beforeAttempt(services.router, footprint.writes);

@@ -82,6 +82,7 @@ export function spansOfTables({ leases, renewals, locks, queue }: LeaseTables): 
   return [leases, renewals, locks, queue].map(({ fence }) => tableSpan(fence.tableId));
 }
 
+/** An open block that has read these tables must not make a lease expire, or keep it from ending. So seals are passed. */
 export function commitOnce<T>(
   { kv }: CoordDatabase,
   signal: AbortSignal,
@@ -89,7 +90,7 @@ export function commitOnce<T>(
   { group, lockTimeoutMs }: Pick<BeginOptions, 'group' | 'lockTimeoutMs'> = {},
 ): Promise<T> {
   const options = { txnMaxBytes: TXN_BYTES, signal, group, lockTimeoutMs, retry: 'never' } as const;
-  return runTransaction(kv, options, async (txn) => run(work(txn)));
+  return runTransaction(kv, { ...options, passesSeals: true }, async (txn) => run(work(txn)));
 }
 
 /** Runs `work` in a transaction of its own, with the retries of `retrying`. */
