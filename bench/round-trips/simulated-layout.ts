@@ -47,6 +47,7 @@ export async function simulateLayout(
   schema: Schema,
   layout: Layout,
   rttMs: number,
+  isSerializable = false,
 ): Promise<SimulatedLayout> {
   const { nodes, isSplit } = layout;
   const simulated = await SimulatedCluster.start(1, nodes, { autovacuum: false });
@@ -59,6 +60,8 @@ export async function simulateLayout(
     await spreadLeaders(simulated, admin.sql, nodes);
     for (const table of Object.keys(schema.splits))
       tables.push([table, (await placesOf(admin.sql, table)).join('; ')]);
+    if (isSerializable)
+      await admin.sql('ALTER DATABASE postgres SET default_transaction_isolation = serializable');
     admin.close();
     simulated.setLatency(SHORT_ONE_WAY_MS);
     const runner = await connectRunner(simulated, schema, { nodes, rttMs });

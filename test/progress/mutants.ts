@@ -18,7 +18,7 @@ export const PROGRESS_MUTANTS: readonly ProgressMutant[] = [
   {
     rule: 'TXN-63',
     promise: 'a COMMIT succeeds',
-    application: { activities: ['reports', 'hot-rows'], mode: 'locking' },
+    application: { activities: ['scans', 'hot-rows'], mode: 'locking' },
   },
   {
     rule: 'TXN-44',

@@ -253,7 +253,10 @@ export class Judge {
   }
 
   #isFault(attempt: Attempt): boolean {
-    return isLeaderChange(attempt) && this.#history.rangeChanges.some((change) => overlaps(change, attempt));
+    return (
+      isLeaderChange(attempt) &&
+      this.#history.rangeChanges.some((change) => overlaps(change, attempt))
+    );
   }
 }
 

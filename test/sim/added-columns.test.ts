@@ -104,7 +104,11 @@ describe.each(Object.entries(LAYOUTS))('a new column in a table with %s', (name,
   });
 
   it('replays a block that has archived a row', async () => {
-    await at.all(block, ['ROLLBACK', 'RESET transaction_replay']);
+    await at.all(block, [
+      'ROLLBACK',
+      'RESET transaction_replay',
+      'SET default_transaction_isolation = serializable',
+    ]);
     const archive = 'INSERT INTO log SELECT 2, 0, item::text FROM item WHERE id = 1';
     expect(await around(archive, 'DELETE FROM item WHERE id = 1; COMMIT')).toBe('COMMIT');
     expect(await run(ddl, 'SELECT body FROM log WHERE id = 2')).toBe('SELECT 1 (1,0,7)');

@@ -16,6 +16,7 @@ async function slowestMs(): Promise<number> {
   const world = new SimWorld(8);
   const cluster = new EmbeddedCluster(world, { size: 3 });
   await cluster.start();
+  cluster.serializableEvery = 1;
   const open = (id: number): Promise<SimClient> =>
     world.settle(SimClient.connect(world, cluster, id));
   const [one, two] = [await open(1), await open(2)];

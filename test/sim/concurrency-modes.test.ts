@@ -142,7 +142,7 @@ describe('a turn', () => {
 
   it('is lost by an idle holder, which queues again before it commits', async () => {
     const { one, two, run, attempt } = await start([SERIAL]);
-    await run(one, `BEGIN; ${read('a')}; ${add('b')}`);
+    await run(one, `BEGIN ISOLATION LEVEL SERIALIZABLE; ${read('a')}; ${add('b')}`);
     await run(two, `BEGIN; ${read('b')}`);
     const { later } = await attempt(one, 'COMMIT');
     expect(await run(two, `${add('a')}; COMMIT`)).toBe('UPDATE 1; COMMIT');

@@ -67,14 +67,14 @@ it('keeps new foreign keys valid, and lets them wait for each other', async () =
     'ALTER TABLE plain ADD FOREIGN KEY (lease) REFERENCES coord.leases ON DELETE CASCADE';
   const lease = await ann.ask(GRANT);
   await bob.ask(`INSERT INTO plain VALUES (${lease})`);
-  expect(await bob.ask(`BEGIN; ${addKey}`)).toBe('ALTER TABLE');
+  expect(await bob.ask(`BEGIN ISOLATION LEVEL SERIALIZABLE; ${addKey}`)).toBe('ALTER TABLE');
   expect(await ann.ask(`SELECT coord.revoke_lease(${lease})`)).toBe('t');
   expect(await bob.ask('COMMIT')).toBe('40001');
 
   // The open revocation was planned without the new key, so it must not commit as it is.
   const second = await ann.ask(GRANT);
   await bob.ask(`UPDATE plain SET lease = ${second}`);
-  await ann.ask(`BEGIN; SELECT coord.revoke_lease(${second})`);
+  await ann.ask(`BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT coord.revoke_lease(${second})`);
   await bob.ask(`BEGIN; ${addKey}`);
   const waiting = other.begin(`BEGIN; CREATE TABLE later (lease ${REFERENCE}); SELECT 1`);
   await coord.setting.world.run(300);
@@ -100,7 +100,7 @@ it('keeps the reads of a failed trigger, and still revokes the lease (TXN-26)', 
   const [lease, second] = (await ann.ask(`${GRANT}, coord.grant_lease('1 h')`)).split(' ');
   // The column shows that the flag is 0.
   const revoke = `SELECT coord.revoke_lease(${lease}); SELECT ended FROM coord.leases WHERE id = ${lease}`;
-  expect(await ann.ask(`BEGIN; ${revoke}`)).toBe('t');
+  expect(await ann.ask(`BEGIN ISOLATION LEVEL SERIALIZABLE; ${revoke}`)).toBe('t');
   await bob.ask('UPDATE flag SET n = 1');
   expect(await ann.ask('COMMIT')).toBe('40001');
 

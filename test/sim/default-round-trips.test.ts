@@ -9,8 +9,8 @@ it.each([
   ['key', 1.1],
   ['update', 1.1],
   ['insert', 2.2],
-  // An order takes three at the leader, and five elsewhere. Six of the clients are at the leader, so the mean is above 4.
-  ['order', 4.2],
+  // An order takes three at the leader, and more elsewhere for its seals. Six of the clients are at the leader.
+  ['order', 5.6],
 ])('takes for the workload %s at most %d round trips', async (name, tripsMax) => {
   const workload = must(
     WORKLOADS.find((each) => each.name === name && each.schema.name === 'shop'),

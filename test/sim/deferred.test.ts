@@ -18,7 +18,7 @@ interface Three {
 
 /** Starts a cluster in which every table counts as contended, and warms up the plan cache of every node. */
 async function start(seed: number): Promise<Three> {
-  const at = await Setting.start(seed, { deferAfterWaits: 0 });
+  const at = await Setting.startUnsealed(seed, { deferAfterWaits: 0 });
   const ids = [at.leader, ...at.others];
   const clients: Client[] = [];
   for (const id of ids) clients.push(await at.world.settle(at.connect(id)));
@@ -384,7 +384,7 @@ describe('a deferred update of a contended row', () => {
   });
 
   it('is rare at first, and common once sessions queue for locks', async () => {
-    const at = await Setting.start(9);
+    const at = await Setting.startUnsealed(9);
     const clients: Client[] = [];
     for (let i = 0; i < 12; i++) clients.push(await at.world.settle(at.connect(at.others[0])));
     const [first] = clients;

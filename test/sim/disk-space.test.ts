@@ -290,7 +290,9 @@ describe('a nearly full disk', () => {
       `INSERT INTO ${table} SELECT repeat('x', 4000) FROM generate_series(1, 2000)`;
     const tables = 'CREATE TABLE a (v text); CREATE TABLE b (v text); CREATE TABLE log (n int)';
     await at.all(client, [tables, 'BEGIN; LOCK log IN SHARE MODE']);
-    await at.all(waiter, [`BEGIN; INSERT INTO log VALUES (1); ${fill('a')}`]);
+    await at.all(waiter, [
+      `BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO log VALUES (1); ${fill('a')}`,
+    ]);
     const committing = waiter.run('COMMIT');
     await at.world.run(1000);
     expect(await at.all(bystander, [fill('b')])).toEqual(['INSERT 0 2000']);

@@ -69,8 +69,8 @@ it('its transaction sees its own writes, keeps its snapshot, and aborts if its r
   await at.all(other, ['UPDATE t SET v = v + 1000 WHERE k = 120']);
   expect(await at.all(client, [SUM, 'INSERT INTO log VALUES (300)', 'COMMIT'])).toEqual([
     'SELECT 1 300',
-    'INSERT 0 1',
     '40001',
+    'ROLLBACK',
   ]);
   const output = await at.all(client, [
     'BEGIN',

@@ -14,7 +14,7 @@ it.each([
 ])(
   'only one of two overlapping rows commits, when a row is compared with %s',
   async (_how, terms) => {
-    const setting = await Setting.start(5);
+    const setting = await Setting.startUnsealed(5);
     const { world } = setting;
     const [one, two] = await world.settle(Promise.all([setting.connect(1), setting.connect(2)]));
     await setting.all(one, [
@@ -56,7 +56,7 @@ it.each([
 );
 
 it('a period cannot shrink while another transaction references the removed part', async () => {
-  const setting = await Setting.start(5);
+  const setting = await Setting.startUnsealed(5);
   const { world } = setting;
   const [one, two] = await world.settle(Promise.all([setting.connect(1), setting.connect(2)]));
   await setting.all(one, [

@@ -15,6 +15,7 @@ const set = (id: number, n: number): string => `update t set n = ${n} where id =
 /** Node 1 leads `LEFT`. Node 2 leads `RIGHT`, or on five nodes node 4. The last node leads nothing. */
 async function start(nodes = 3, settings: Partial<NodeSettings> = {}) {
   const at = await Reshaping.start({ joining: nodes - 3, settings });
+  at.setting.unsealed();
   if (nodes > 3) await at.move(RIGHT, [2, 3, 4]);
   await at.lead(SYSTEM, 1);
   await at.lead(LEFT, 1);

@@ -4,7 +4,7 @@ import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
 async function withClients(work: (owner: Client, other: Client) => Promise<void>): Promise<void> {
-  const setting = await Setting.start(1);
+  const setting = await Setting.startUnsealed(1);
   const run = async (): Promise<void> => {
     const owner = await setting.connect(setting.others[0]);
     const other = await setting.connect(setting.leader);

@@ -120,10 +120,10 @@ describe('child rows of one parent row', () => {
   it('conflict with a concurrent delete of the parent if the check is deferred', async () => {
     await at(0, `ALTER TABLE c DROP CONSTRAINT k; ${add} INITIALLY DEFERRED`);
     await at(0, 'INSERT INTO p VALUES (2, 0), (3, 0)');
-    await at(0, 'BEGIN; INSERT INTO c VALUES (3, 2)');
+    await at(0, 'BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO c VALUES (3, 2)');
     expect(await at(1, 'DELETE FROM p WHERE id = 2')).toBe('DELETE 1');
     expect(await at(0, 'COMMIT')).toBe('23503');
-    await at(0, 'BEGIN; DELETE FROM p WHERE id = 3');
+    await at(0, 'BEGIN ISOLATION LEVEL SERIALIZABLE; DELETE FROM p WHERE id = 3');
     expect(await at(1, 'INSERT INTO c VALUES (3, 3)')).toBe('INSERT 0 1');
     expect(await at(0, 'COMMIT')).toBe('23503');
     expect(await at(2, orphans)).toBe('SELECT 1 0');

@@ -7,7 +7,7 @@ import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
 it('validates skipped index entries, and lookups that bypass the admission of the leader', async () => {
-  const setting = await Setting.start(4);
+  const setting = await Setting.startUnsealed(4);
   const connect = (i: number): Promise<Client> =>
     setting.world.settle(setting.connect(setting.leader, 'quorate', 'u', i));
   const [reader, writer] = [await connect(1), await connect(2)];

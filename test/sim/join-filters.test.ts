@@ -5,7 +5,7 @@ import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
 async function withClients(work: (reader: Client, writer: Client) => Promise<void>): Promise<void> {
-  const setting = await Setting.start(1);
+  const setting = await Setting.startUnsealed(1);
   const run = async (): Promise<void> => {
     const reader = await setting.connect(setting.others[0]);
     const writer = await setting.connect(setting.leader);

@@ -147,10 +147,14 @@ describe.each(LAYOUTS)('in %s', (_, settings, splitTables) => {
     expect(await waiting(second, ['ROLLBACK TO s'])).toMatch(/^[A-Z]+ [0 ]*[12]$/);
   });
 
-  it('a block without a savepoint gets the violation at COMMIT', async () => {
+  it('a block without a savepoint gets the violation at COMMIT only if it is not sealed', async () => {
     await reset();
     await succeed(rival, ['BEGIN', DROP_SHELF]);
-    await succeed(one, [...OPEN, NEW_BOOK]);
+    await succeed(one, OPEN);
+    expect(await waiting(NEW_BOOK)).toBe('23503');
+    await reset();
+    await succeed(rival, ['BEGIN', DROP_SHELF]);
+    await succeed(one, [...OPEN.with(0, 'BEGIN ISOLATION LEVEL SERIALIZABLE'), NEW_BOOK]);
     expect(await waiting('COMMIT')).toBe('23503');
   });
 

@@ -163,9 +163,15 @@ it('a block with more drawn values than its log keeps is replayed only with new 
   const fill = `UPDATE t SET n = (SELECT count(nextval('load_s_seq')) FROM generate_series(1, 60000)) WHERE id = 1`;
   const stale = `SELECT slow(${ROWS} + 0 * n) FROM rate`;
   expect(await race(['BEGIN', stale, fill, 'COMMIT'])).toMatch(/COMMIT$/);
-  expect(await race(['BEGIN', stale, fill, `SELECT nextval('load_s_seq')`, 'COMMIT'])).toMatch(
-    /40001$/,
-  );
+  expect(
+    await race([
+      'BEGIN ISOLATION LEVEL SERIALIZABLE',
+      stale,
+      fill,
+      `SELECT nextval('load_s_seq')`,
+      'COMMIT',
+    ]),
+  ).toMatch(/40001$/);
 });
 
 it('a write with a lasting effect finishes, and has that effect once', async () => {

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Setting } from './setting.ts';
 
 it('leaders follow the locale of the database', async () => {
-  const setting = await Setting.start(1);
+  const setting = await Setting.startUnsealed(1);
   const run = async (): Promise<void> => {
     const reader = await setting.connect(setting.others[0]);
     const writer = await setting.connect(setting.leader);

@@ -41,7 +41,7 @@ async function pipeline({ session }: Client, calls: readonly Call[]): Promise<st
 
 /** Returns a client of a node that does not lead, in a block that has its snapshot. Its plans are cached. */
 async function open() {
-  const setting = await Setting.start(4);
+  const setting = await Setting.startUnsealed(4);
   const [gateway] = setting.others;
   const connect = (i: number) => setting.world.settle(setting.connect(gateway, 'quorate', 'u', i));
   const [client, other] = [await connect(1), await connect(2)];

@@ -196,7 +196,7 @@ describe('a merge', () => {
     const at = await start({ settings: { deferAfterWaits: 0 } });
     const add = 'update t set n = n + 1 where id = 150';
     await at.sql(1, add);
-    const client = await begin(at, 1, add);
+    const client = await begin(at, 1, 'set transaction isolation level serializable', add);
     await begin(at, 3, lock(150));
     const waiting = client.run('commit');
     await at.world.run(50);

@@ -108,7 +108,7 @@ describe("the prepare record of the client's previous transaction", () => {
 
   it('is named in the error of a block', async () => {
     const { at, client } = await leaveUnresolved();
-    await at.all(client, ['BEGIN', WRITE]);
+    await at.all(client, ['BEGIN ISOLATION LEVEL SERIALIZABLE', WRITE]);
     expect((await errorOf(at, client, 'COMMIT'))?.message).toBe(
       'could not serialize access due to an unfinished earlier commit',
     );

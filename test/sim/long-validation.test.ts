@@ -7,7 +7,7 @@ import { Setting } from './setting.ts';
 const ROUNDS = 30;
 
 async function start() {
-  const setting = await Setting.start(1, {}, 1);
+  const setting = await Setting.startUnsealed(1, {}, 1);
   const { world, cluster } = setting;
   const [reader, writer] = await world.settle(
     Promise.all([setting.connect(1), setting.connect(1)]),

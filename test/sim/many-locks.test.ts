@@ -8,7 +8,7 @@ const upsert = (from: number, to: number): string =>
   `insert into t select g, 1 from generate_series(${from}, ${to}) g on conflict (id) do update set n = t.n + 1`;
 
 it('an upsert of twice the rows sends twice the bytes, and its reads are still validated', async () => {
-  const at = await Setting.start(1);
+  const at = await Setting.startUnsealed(1);
   const [node] = at.others;
   const client = await at.world.settle(at.connect(node));
   const other = await at.world.settle(at.connect(at.leader));

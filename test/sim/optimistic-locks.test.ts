@@ -17,7 +17,7 @@ const lock = (id: number, how = 'UPDATE'): string =>
 
 /** Returns two clients on different nodes, neither of which leads. The tables have had a few writers. */
 async function start(settings: Partial<NodeSettings> = {}, size = 3) {
-  const at = await Setting.start(7, settings, size);
+  const at = await Setting.startUnsealed(7, settings, size);
   const { world, cluster } = at;
   const [gateway, otherGateway] = at.others;
   const one = await world.settle(at.connect(gateway));

@@ -88,6 +88,8 @@ function drawSteps(random: Random, names: readonly Name[], groups: number): Step
 }
 
 /** The table has three ranges. The last node leads none, and on six nodes it has no replica. */
+const UNSEALED = 'SET default_transaction_isolation = serializable';
+
 async function start(seed: number, nodes: number, isOptimistic = false) {
   const simulated = await SimulatedCluster.start(seed, nodes, {
     autovacuum: false,
@@ -125,6 +127,7 @@ it.each([3, 6])(
     const { simulated, connect } = await start(1, nodes);
     const session = await simulated.run(connect(nodes));
     await simulated.run(session.query('SET reservation_timeout = 0'));
+    await simulated.run(session.query(UNSEALED));
     simulated.setLatency(RTT_MS / 2);
     const trips: Record<string, number> = {};
     for (const name of [
@@ -187,6 +190,7 @@ it('Delivery and New-Order take at most five round trips through a follower', as
   const scale = { ...TEST_SCALE, warehouses: 1 };
   const tpcc = new Tpcc({ scale, isPipelined: true, isSplit: false });
   await simulated.run(tpcc.load(session));
+  await simulated.run(session.query(UNSEALED));
   simulated.setLatency(RTT_MS / 2);
   const terminal = tpcc.client(0, new SeededRandom(2));
   const trips = new Map<unknown, number>();

@@ -51,7 +51,7 @@ async function onCluster<T>(
   work: (pair: Pair) => Promise<T>,
   shortcutsOff: Shortcut[] = [],
 ): Promise<T> {
-  const setting = await Setting.start(1, { shortcutsOff });
+  const setting = await Setting.startUnsealed(1, { shortcutsOff });
   const run = async (): Promise<T> => {
     const reader = await setting.connect(setting.others[0]);
     const writer = await setting.connect(setting.leader);

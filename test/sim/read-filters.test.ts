@@ -52,7 +52,7 @@ function randomStatements(): { query: () => string; write: () => string } {
 
 /** Runs `work` on a new cluster, while virtual time passes. */
 async function onCluster(work: (setting: Setting) => Promise<void>): Promise<void> {
-  const setting = await Setting.start(1);
+  const setting = await Setting.startUnsealed(1);
   await setting.world.settle(work(setting), 600_000);
 }
 

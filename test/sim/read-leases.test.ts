@@ -24,6 +24,7 @@ async function start(settings: Partial<NodeSettings> = {}): Promise<[Reshaping, 
     joining: 0,
     settings: { contentionOff: ['new'], ...settings },
   });
+  test.setting.unsealed();
   await test.sql(1, 'create table product (id int primary key, price int)');
   await test.sql(1, 'insert into product values (1, 10)');
   await test.lead(LEFT, 1);

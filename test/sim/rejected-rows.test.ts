@@ -58,7 +58,7 @@ describe.each([
   }
 
   beforeAll(async () => {
-    at = await Setting.start(1);
+    at = await Setting.startUnsealed(1);
     one = await at.world.settle(at.connect(at.others[0]));
     two = await at.world.settle(at.connect(at.others[1]));
     await run(

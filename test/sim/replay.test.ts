@@ -10,7 +10,7 @@ const INSERT = 'INSERT INTO items VALUES (1)';
 const add = (id: number): string => `UPDATE t SET v = v + 1 WHERE id = ${id}`;
 
 async function start(settings: Partial<NodeSettings> = {}) {
-  const at = await Setting.start(1, settings);
+  const at = await Setting.startUnsealed(1, settings);
   const one = await at.world.settle(at.connect(at.others[0]));
   const other = await at.world.settle(at.connect(at.others[1]));
   await at.all(one, [

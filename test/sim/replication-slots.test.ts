@@ -390,7 +390,7 @@ it('sends the rows that a transaction inserts and deletes, even if it began befo
   const writer = await connect(2);
   const transient = (id: number, bytes = 1): string =>
     `INSERT INTO t VALUES (${id}, repeat('x', ${bytes})); DELETE FROM t WHERE id = ${id}`;
-  await writer.query(`BEGIN; ${transient(1)}`);
+  await writer.query(`BEGIN ISOLATION LEVEL SERIALIZABLE; ${transient(1)}`);
   await sql(CREATE);
   expect(await writer.query('COMMIT')).toEqual(['COMMIT']);
   await sql(transient(2, 500_000));
@@ -407,7 +407,7 @@ it('sends the rows that a transaction inserts and deletes, even if it began befo
 it('does not commit the drop of a changed table after a slot has been created', async () => {
   const { sql, connect } = await start(3);
   const writer = await connect(2);
-  await writer.query('BEGIN; INSERT INTO t VALUES (1); DROP TABLE t');
+  await writer.query('BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO t VALUES (1); DROP TABLE t');
   await sql(CREATE);
   expect(await writer.query('COMMIT')).toEqual(['40001']);
   expect(await sql('INSERT INTO t VALUES (1); DROP TABLE t')).toBe('55006');
@@ -423,7 +423,8 @@ it('commits a transient row in one phase without a slot, and still sends it to a
   const writer = await world.settle(at.connect(1));
   const admin = await world.settle(at.connect(2));
   await at.all(admin, ['CREATE TABLE t (id int PRIMARY KEY)', 'ALTER TABLE t SPLIT AT VALUES (0)']);
-  const transient = 'BEGIN; INSERT INTO t VALUES (1); DELETE FROM t WHERE id = 1';
+  const transient =
+    'BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO t VALUES (1); DELETE FROM t WHERE id = 1';
   for (let i = 0; i < 40; i++) {
     await at.all(writer, [transient, 'COMMIT']);
     await world.run(200);

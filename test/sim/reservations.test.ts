@@ -6,6 +6,7 @@ import { Setting } from './setting.ts';
 
 const read = (k: number): string => `select v from t where k = ${k}`;
 const write = (k: number, v: number): string => `update t set v = ${v} where k = ${k}`;
+const UNSEALED = 'begin isolation level serializable';
 
 interface Started {
   /** The statement's result, or undefined while it waits. */
@@ -507,7 +508,7 @@ describe('a reservation', () => {
 
   it('is shared after a conflict, until the statement has run often without one', async () => {
     const shop = await Shop.open(4);
-    const block = ['begin', read(1), 'insert into log values (1)'];
+    const block = [UNSEALED, read(1), 'insert into log values (1)'];
     await shop.run(0, ...block, 'commit', ...block);
     await shop.run(2, write(1, 1));
     expect(await shop.run(0, 'commit')).toBe('40001');
@@ -573,7 +574,7 @@ describe('only conflicts wait (TXN-44)', () => {
       'insert into w select k, 0, 0 from t',
       'alter table w split at values (5)',
     );
-    const block = ['begin', query, 'insert into log values (1)'];
+    const block = [UNSEALED, query, 'insert into log values (1)'];
     await shop.run(0, ...block, 'commit', ...block);
     await shop.run(1, 'insert into w values (10, 0, 0), (11, 1, 0)');
     expect(await shop.run(0, 'commit')).toBe('40001');
@@ -588,7 +589,7 @@ describe('only conflicts wait (TXN-44)', () => {
         'commit',
       );
     expect(shop.count('reservationWaits')).toBe(waits);
-    await shop.run(1, 'begin', change);
+    await shop.run(1, UNSEALED, change);
     const commit = await shop.start(1, 'commit');
     expect([commit.output, await shop.run(0, 'commit')]).toEqual([undefined, 'COMMIT']);
     expect(await shop.after(100, commit)).toBe('COMMIT');

@@ -179,7 +179,7 @@ describe('a role that a block names', () => {
   it('makes an open DROP ROLE fail if the block commits first', async () => {
     const { at, admin, user } = await start('postgres');
     await succeed(at, user, ['BEGIN', 'GRANT SELECT ON s.old TO reader']);
-    await succeed(at, admin, ['BEGIN', 'DROP ROLE reader']);
+    await succeed(at, admin, ['BEGIN ISOLATION LEVEL SERIALIZABLE', 'DROP ROLE reader']);
     await succeed(at, user, ['COMMIT']);
     expect(await at.all(admin, ['COMMIT', 'DROP ROLE reader'])).toEqual(['40001', '2BP01']);
   });
@@ -218,7 +218,7 @@ describe('a block that has used a privilege', () => {
     ],
   ])('fails as %s after %s and a concurrent %s', async (role, ddl, change) => {
     const { at, admin, user } = await start(role);
-    await succeed(at, user, ['BEGIN', ddl]);
+    await succeed(at, user, ['BEGIN ISOLATION LEVEL SERIALIZABLE', ddl]);
     await succeed(at, admin, [change]);
     expect(await at.all(user, ['COMMIT'])).toEqual(['40001']);
   });

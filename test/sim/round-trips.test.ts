@@ -43,39 +43,53 @@ function lineOf([key, { trips, messages }]: readonly [string, Bound]): string {
   return `${key}: ${trips.toFixed(1)} trips, ${messages.toFixed(0)} messages\n`;
 }
 
-for (const schema of SCHEMAS) {
-  for (const layout of LAYOUTS) {
-    it(`${schema.name} ${layout.name} stays within its bounds`, async () => {
-      const simulated = await simulateLayout(schema, layout, SIMULATED_RTT_MS);
-      const measured = new Map<string, Bound>();
-      for (const transaction of schema.transactions) {
-        const counts = await simulated.measure(transaction);
-        measured.set(`${schema.name} ${layout.name} ${transaction.name}`, {
-          trips: meanOf(counts.trips),
-          messages: counts.work.messages,
-        });
-      }
-      if (isUpdating)
-        fs.writeFileSync(BOUNDS, [...new Map([...readBounds(), ...measured])].map(lineOf).join(''));
-      const bounds = readBounds();
-      const above = [...measured].filter(([key, counts]) => exceeds(counts, bounds.get(key)));
-      expect(above.map(lineOf)).toEqual([]);
-      // No gateway can commit a write without a majority, so lower counts would be a fault of the measurement.
-      const { trips, messages } = must([...measured.values()].at(-1));
-      expect(trips).toBeGreaterThanOrEqual(1);
-      expect(messages).toBeGreaterThanOrEqual(4);
-    });
-  }
+/** Seals add a round trip to each writing statement, whatever the layout. So few layouts are measured with them. */
+const CASES = SCHEMAS.flatMap((schema) =>
+  LAYOUTS.flatMap((layout) => {
+    const name = `${schema.name} ${layout.name}`;
+    const unsealed = { schema, layout, name: `${name} serializable`, isSerializable: true };
+    const isSealedToo = schema === SCHEMAS[0] || layout === LAYOUTS[0];
+    return isSealedToo ? [{ schema, layout, name, isSerializable: false }, unsealed] : [unsealed];
+  }),
+);
+
+for (const { schema, layout, name, isSerializable } of CASES) {
+  it(`${name} stays within its bounds`, async () => {
+    const simulated = await simulateLayout(schema, layout, SIMULATED_RTT_MS, isSerializable);
+    const measured = new Map<string, Bound>();
+    for (const transaction of schema.transactions) {
+      const counts = await simulated.measure(transaction);
+      measured.set(`${name} ${transaction.name}`, {
+        trips: meanOf(counts.trips),
+        messages: counts.work.messages,
+      });
+    }
+    if (isUpdating)
+      fs.writeFileSync(BOUNDS, [...new Map([...readBounds(), ...measured])].map(lineOf).join(''));
+    const bounds = readBounds();
+    const above = [...measured].filter(([key, counts]) => exceeds(counts, bounds.get(key)));
+    expect(above.map(lineOf)).toEqual([]);
+    // No gateway can commit a write without a majority, so lower counts would be a fault of the measurement.
+    const { trips, messages } = must([...measured.values()].at(-1));
+    expect(trips).toBeGreaterThanOrEqual(1);
+    expect(messages).toBeGreaterThanOrEqual(4);
+  });
 }
 
 it("the manual shows the shop's bounds", () => {
   const bounds = readBounds();
   const shop = must(SCHEMAS[0]);
+  const cell = (layout: string, name: string): string => {
+    const [sealed, unsealed] = [layout, `${layout} serializable`].map(
+      (key) => must(bounds.get(`shop ${key} ${name}`)).trips,
+    ) as [number, number];
+    return sealed.toFixed(1) + (sealed - unsealed > 0.2 ? ` (${unsealed.toFixed(1)})` : '');
+  };
   const table = aligned([
     ['transaction', ...LAYOUTS.map(({ title }) => title)],
     ...shop.transactions.map(({ name, title }) => [
       title,
-      ...LAYOUTS.map((layout) => must(bounds.get(`shop ${layout.name} ${name}`)).trips.toFixed(1)),
+      ...LAYOUTS.map((layout) => cell(layout.name, name)),
     ]),
   ]);
   const shown = /^\| transaction +\| one range .*\n(?:\|.*\n)+/m;

@@ -42,7 +42,7 @@ describe('an INSERT of one row with a serial key and a foreign key', () => {
 
   it('needs one request as the first statement of a block, whose COMMIT validates a deferred reference', async () => {
     const { setting, client, other, counted } = await open('INITIALLY DEFERRED');
-    await setting.all(client, ['BEGIN']);
+    await setting.all(client, ['BEGIN ISOLATION LEVEL SERIALIZABLE']);
     expect(await counted(insert(2, 'a'))).toEqual(['INSERT 0 1 2', 0, 1, 0]);
     await setting.all(other, ['DELETE FROM parent WHERE id = 2']);
     expect(await setting.all(client, ['COMMIT'])).toEqual(['23503']);

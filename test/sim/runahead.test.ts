@@ -282,7 +282,7 @@ it('reports the duplicate of a deferrable key whose first row is written first',
 
 it('releases the lock of a predicted key that no row has claimed', async () => {
   await run(
-    "BEGIN; SET LOCAL lock_timeout = '9s'",
+    "BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL lock_timeout = '9s'",
     'UPDATE item SET sku = CASE id WHEN 3 THEN -3 ELSE 100 + id END WHERE id <= 3',
   );
   const results = await at.all(other, [

@@ -33,7 +33,7 @@ async function tripsOf(text: string): Promise<number> {
 }
 
 it('locks a table once in a transaction, and of a new table only its names', async () => {
-  await setting.all(client, ['begin', 'alter table t add a int']);
+  await setting.all(client, ['begin isolation level serializable', 'alter table t add a int']);
   const trips = [
     await tripsOf('create index i on t (a)'),
     await tripsOf('alter table t add b int check (b > 0)'),

@@ -27,8 +27,8 @@ type Bounds = readonly [script: string, commits: number, messages: number, logBy
 
 const PGBENCH_BOUNDS: readonly Bounds[] = [
   ['select-only', 0, 1.5, 0],
-  ['simple-update', 1, 3.7, 190],
-  ['tpcb-like', 1, 3.7, 270],
+  ['simple-update', 1, 6.2, 190],
+  ['tpcb-like', 1, 9.1, 270],
 ];
 
 const WEBAPP_BOUNDS: readonly Bounds[] = [
@@ -38,7 +38,7 @@ const WEBAPP_BOUNDS: readonly Bounds[] = [
   ['nested', 0, 1.7, 0],
   ['insert', 1, 2.4, 380],
   ['touch', 1, 2.1, 310],
-  ['comment', 1, 10.6, 940],
+  ['comment', 1, 11.4, 940],
   ['queue', 2, 9.8, 360],
 ];
 

@@ -29,7 +29,11 @@ async function send(stage: Stage, actor: Actor, ...texts: string[]) {
 async function beside(stage: Stage, block: readonly string[], ...write: string[]) {
   const holder = await stage.connect(2, ...block);
   const writing = await send(stage, await stage.connect(3), ...write);
-  return [writing.isWaiting ? 'waits' : 'continues', await holder.run('COMMIT'), await writing.result()];
+  return [
+    writing.isWaiting ? 'waits' : 'continues',
+    await holder.run('COMMIT'),
+    await writing.result(),
+  ];
 }
 
 function sealCount(stage: Stage): number {
@@ -50,7 +54,12 @@ describe('a writer', () => {
     ['that truncates', [read(1), LOG], 'TRUNCATE t', 'waits'],
     ['that adds an index', [read(1), LOG], 'CREATE INDEX ON t (n)', 'continues'],
     ['that adds an unused column', [read(1), LOG], 'ALTER TABLE t ADD c int', 'continues'],
-    ['that widens a row', ['SELECT * FROM t WHERE id = 1', LOG], 'ALTER TABLE t ADD c int', 'waits'],
+    [
+      'that widens a row',
+      ['SELECT * FROM t WHERE id = 1', LOG],
+      'ALTER TABLE t ADD c int',
+      'waits',
+    ],
     ['beside a block that only notifies', [read(1), 'LISTEN c', 'NOTIFY c'], increment(1), 'waits'],
     ['beside a block that only reads', [read(1)], increment(1), 'continues'],
   ])('%s', async (_, block, write, waits) => {
@@ -64,13 +73,19 @@ describe('a writer', () => {
 
   it('fails the COMMIT without the rule', async () => {
     const stage = await start();
-    const results = await withBroken('TXN-63', () => beside(stage, ['BEGIN', read(1), LOG], increment(1)));
+    const results = await withBroken('TXN-63', () =>
+      beside(stage, ['BEGIN', read(1), LOG], increment(1)),
+    );
     expect(results).toEqual(['continues', '40001', 'UPDATE 1']);
   });
 
   it('does not wait for a block that asks for SERIALIZABLE', async () => {
     const block = ['BEGIN ISOLATION LEVEL SERIALIZABLE', read(1), LOG];
-    expect(await beside(await start(), block, increment(1))).toEqual(['continues', '40001', 'UPDATE 1']);
+    expect(await beside(await start(), block, increment(1))).toEqual([
+      'continues',
+      '40001',
+      'UPDATE 1',
+    ]);
   });
 
   it('waits for a read of rows that are hidden from the reader, which learns no key', async () => {
@@ -97,7 +112,11 @@ describe('a writer', () => {
 
   it('fails at its statement after lock_timeout', async () => {
     const write = ["SET lock_timeout = '50ms'", 'BEGIN', increment(1)];
-    expect(await beside(await start(), ['BEGIN', read(1), LOG], ...write)).toEqual(['continues', 'COMMIT', '55P03']);
+    expect(await beside(await start(), ['BEGIN', read(1), LOG], ...write)).toEqual([
+      'continues',
+      'COMMIT',
+      '55P03',
+    ]);
   });
 
   it('is not starved by later readers', async () => {
@@ -169,7 +188,10 @@ describe('a statement', () => {
     const older = await stage.connect(2, "SET lock_timeout = '50ms'", 'BEGIN', increment(1));
     const younger = await stage.connect(3, 'BEGIN', LOG, read(1));
     const committing = await send(stage, older, 'COMMIT');
-    expect([await younger.run(increment(1)), await committing.result()]).toEqual(['40001', 'COMMIT']);
+    expect([await younger.run(increment(1)), await committing.result()]).toEqual([
+      '40001',
+      'COMMIT',
+    ]);
   });
 
   it('survives a cycle if a replay gives the same results', async () => {
@@ -177,7 +199,10 @@ describe('a statement', () => {
     const older = await stage.connect(2, 'BEGIN', increment(1));
     const younger = await stage.connect(3, 'BEGIN', `INSERT INTO log ${read(1)}`);
     const committing = await send(stage, older, 'COMMIT');
-    expect([await younger.run(increment(1), 'COMMIT'), await committing.result()]).toEqual(['COMMIT', 'COMMIT']);
+    expect([await younger.run(increment(1), 'COMMIT'), await committing.result()]).toEqual([
+      'COMMIT',
+      'COMMIT',
+    ]);
     expect(await stage.sql(1, 'SELECT log.n, t.n FROM log, t WHERE id = 1')).toBe('1 2');
   });
 
@@ -187,7 +212,11 @@ describe('a statement', () => {
     const other = await stage.connect(3, 'BEGIN', LOG, read(101));
     const both = Promise.all([one.send(increment(101)), other.send(increment(1))]);
     await stage.world.run(1000);
-    expect([await one.run('COMMIT'), ...(await stage.world.settle(both))]).toEqual(['COMMIT', 'UPDATE 1', '40001']);
+    expect([await one.run('COMMIT'), ...(await stage.world.settle(both))]).toEqual([
+      'COMMIT',
+      'UPDATE 1',
+      '40001',
+    ]);
   });
 });
 
@@ -205,7 +234,10 @@ describe('an idle block', () => {
     const pid = await holder.run('SELECT pg_backend_pid()');
     const sinceMs = stage.world.nowMs;
     const error = await errorOf(stage, await stage.connect(3), increment(1));
-    expect([error.sqlState, Math.floor((stage.world.nowMs - sinceMs) / 1000)]).toEqual(['55P03', 5]);
+    expect([error.sqlState, Math.floor((stage.world.nowMs - sinceMs) / 1000)]).toEqual([
+      '55P03',
+      5,
+    ]);
     expect(error.detail).toContain(`Process ${pid} has been idle`);
     await stage.world.run(60_000);
     expect(await holder.run('COMMIT')).toBe('COMMIT');
@@ -267,20 +299,33 @@ describe('seals', () => {
   it('of writes end with ROLLBACK TO, and those of reads stay', async () => {
     const stage = await start();
     const older = await stage.connect(3, 'BEGIN', LOG);
-    const holder = await stage.connect(2, 'BEGIN', `${increment(2)}; SAVEPOINT s; ${increment(1)}`, read(101));
+    const holder = await stage.connect(
+      2,
+      'BEGIN',
+      `${increment(2)}; SAVEPOINT s; ${increment(1)}`,
+      read(101),
+    );
     const reading = await send(stage, older, read(1));
     expect(reading.isWaiting).toBe(true);
     await holder.run('ROLLBACK TO s');
     expect(await reading.result()).toBe('0');
     const kept = await send(stage, older, read(2));
     const writing = await send(stage, await stage.connect(1), increment(101));
-    expect([kept.isWaiting, writing.isWaiting, await holder.run('COMMIT')]).toEqual([true, true, 'COMMIT']);
+    expect([kept.isWaiting, writing.isWaiting, await holder.run('COMMIT')]).toEqual([
+      true,
+      true,
+      'COMMIT',
+    ]);
     expect(await kept.result()).toBe('1');
   });
 
   it('all end if ROLLBACK TO leaves no write', async () => {
     const block = ['BEGIN', read(1), 'SAVEPOINT s', LOG, 'ROLLBACK TO s'];
-    expect(await beside(await start(), block, increment(1))).toEqual(['continues', 'COMMIT', 'UPDATE 1']);
+    expect(await beside(await start(), block, increment(1))).toEqual([
+      'continues',
+      'COMMIT',
+      'UPDATE 1',
+    ]);
   });
 
   it('of a large write are spans, which take little memory', async () => {
@@ -294,18 +339,27 @@ describe('seals', () => {
     expect(holder?.bytes).toBeLessThan(8 << 20);
     expect(await older.run(read(101))).toBe('0');
     const reading = await send(stage, older, read(60000));
-    expect([reading.isWaiting, await loader.run('COMMIT'), await reading.result()]).toEqual([true, 'COMMIT', '0']);
+    expect([reading.isWaiting, await loader.run('COMMIT'), await reading.result()]).toEqual([
+      true,
+      'COMMIT',
+      '0',
+    ]);
   });
 
   it('stop a large commit only where it writes', async () => {
     const stage = await start();
-    const load = (from: number) => `INSERT INTO t SELECT g, 0, '' FROM generate_series(${from}, ${from + 20000}) g`;
+    const load = (from: number) =>
+      `INSERT INTO t SELECT g, 0, '' FROM generate_series(${from}, ${from + 20000}) g`;
     const loaded = 'INSERT 0 20001';
     const holder = await stage.connect(2, 'BEGIN', LOG, read(500), read(50_000));
     expect(await stage.sql(3, load(1000))).toBe(loaded);
     const loading = await send(stage, await stage.connect(3), load(40_000));
     await stage.world.run(2000);
-    expect([loading.isWaiting, await holder.run('COMMIT'), await loading.result()]).toEqual([true, 'COMMIT', loaded]);
+    expect([loading.isWaiting, await holder.run('COMMIT'), await loading.result()]).toEqual([
+      true,
+      'COMMIT',
+      loaded,
+    ]);
   });
 });
 
@@ -313,12 +367,24 @@ describe('a hot counter', () => {
   /** Makes all nodes defer the updates of the table. */
   async function startHot(definition: string, first = '0'): Promise<Stage> {
     const stage = await start();
-    await stage.sql(1, `CREATE TABLE c (id int PRIMARY KEY, n ${definition}, name text); INSERT INTO c VALUES (0, 0), (1, ${first})`);
+    await stage.sql(
+      1,
+      `CREATE TABLE c (id int PRIMARY KEY, n ${definition}, name text); INSERT INTO c VALUES (0, 0), (1, ${first})`,
+    );
     const clients = [];
     for (let i = 0; i < 12; i++) clients.push(await stage.connect(1 + (i % 3)));
-    const add = Array.from({ length: 20 }, () => ['BEGIN', 'UPDATE c SET n = n + 1 WHERE id = 0', 'COMMIT']);
-    const ends = await stage.world.settle(Promise.all(clients.map((each) => each.send(...add.flat()))));
-    expect([...new Set(ends), await stage.sql(1, 'SELECT n FROM c WHERE id = 0')]).toEqual(['COMMIT', '240']);
+    const add = Array.from({ length: 20 }, () => [
+      'BEGIN',
+      'UPDATE c SET n = n + 1 WHERE id = 0',
+      'COMMIT',
+    ]);
+    const ends = await stage.world.settle(
+      Promise.all(clients.map((each) => each.send(...add.flat()))),
+    );
+    expect([...new Set(ends), await stage.sql(1, 'SELECT n FROM c WHERE id = 0')]).toEqual([
+      'COMMIT',
+      '240',
+    ]);
     return stage;
   }
   const ADD = 'UPDATE c SET n = n + 1 WHERE id = 1';
@@ -346,7 +412,11 @@ describe('a hot counter', () => {
     ['SELECT n FROM c WHERE id = 1', 'continues'],
   ])('with a deferred update: %s %s', async (text, waits) => {
     const stage = await startHot('int');
-    expect(await beside(stage, ['BEGIN', ADD], 'BEGIN', text, 'COMMIT')).toEqual([waits, 'COMMIT', 'COMMIT']);
+    expect(await beside(stage, ['BEGIN', ADD], 'BEGIN', text, 'COMMIT')).toEqual([
+      waits,
+      'COMMIT',
+      'COMMIT',
+    ]);
   });
 
   it('is not delayed by the readers of its other columns', async () => {
@@ -365,7 +435,11 @@ describe('a hot counter', () => {
 });
 
 it.each(scaledSeeds(10))('no COMMIT of random blocks fails, with seed %i', async (seed) => {
-  const stage = await Stage.start(3, seed % 2 === 0 ? {} : { contentionOff: ['reservations'] }, seed);
+  const stage = await Stage.start(
+    3,
+    seed % 2 === 0 ? {} : { contentionOff: ['reservations'] },
+    seed,
+  );
   const { world, at } = stage;
   await stage.sql(
     1,
@@ -380,7 +454,8 @@ it.each(scaledSeeds(10))('no COMMIT of random blocks fails, with seed %i', async
     () => `${read(id())} FOR UPDATE`,
     () => `SELECT count(*) FROM t WHERE n % 3 = ${below(3)}`,
     () => `SELECT count(*) FROM item WHERE owner = ${id()} AND kind = ${below(2)}`,
-    () => `INSERT INTO item (owner, tag, kind) VALUES (${id()}, ${below(30)}, ${below(2)}) RETURNING id`,
+    () =>
+      `INSERT INTO item (owner, tag, kind) VALUES (${id()}, ${below(30)}, ${below(2)}) RETURNING id`,
     () => `UPDATE item SET kind = 1 - kind WHERE tag = ${below(30)}`,
     () => `DELETE FROM item WHERE owner = ${id()} AND kind = 0`,
     () => `SAVEPOINT s; ${increment(id())}; ROLLBACK TO s`,
@@ -389,7 +464,9 @@ it.each(scaledSeeds(10))('no COMMIT of random blocks fails, with seed %i', async
   const ends: string[] = [];
   const runClient = async (client: Actor): Promise<void> => {
     for (let i = 0; i < 25; i++) {
-      const texts = Array.from({ length: 1 + below(4) }, () => must(statements[below(statements.length)])());
+      const texts = Array.from({ length: 1 + below(4) }, () =>
+        must(statements[below(statements.length)])(),
+      );
       const last = await client.send('BEGIN', ...texts, 'UPDATE total SET n = n + 1 WHERE id = 1');
       if (last === 'UPDATE 1') ends.push(await client.send('COMMIT'));
       else {

@@ -36,6 +36,10 @@ export class Setting {
     return new Setting(world, cluster);
   }
 
+  static async startUnsealed(...options: Parameters<typeof Setting.start>): Promise<Setting> {
+    return (await Setting.start(...options)).unsealed();
+  }
+
   /** Makes all later sessions ask for SERIALIZABLE. Their blocks are not sealed, so only a commit finds their conflicts. */
   unsealed(): this {
     this.cluster.serializableEvery = 1;

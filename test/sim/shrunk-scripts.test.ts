@@ -52,7 +52,9 @@ async function checkScript(
   const visible = VISIBLE.filter(([script]) => script.test(`${file}\n${source}`));
   const isKept = (name: string): boolean => visible.some(([, thresholds]) => thresholds.test(name));
   const check = (): Promise<void> =>
-    withBulkSizes(sizes, async () => repeatScript(recorded, await clusterHost({ ...options, file })));
+    withBulkSizes(sizes, async () =>
+      repeatScript(recorded, await clusterHost({ ...options, file })),
+    );
   await checkShrunk(`${file} at ${options.at}`, check, isKept, seed);
 }
 

@@ -106,7 +106,7 @@ describe('quorate sim', () => {
 
   it('applies only the membership and range changes listed in --reshapes', async () => {
     const mix = ['--faults', 'none', '--reshapes', 'join', '--workload', 'bank', ...LIGHT];
-    const { output } = await sim(...mix, '--minutes', '0.1', '--trace');
+    const { output } = await sim(...mix, '--minutes', '0.2', '--trace');
     expect(output).toContain('node 4 joins');
     expect(output).not.toContain('move of range');
   });

@@ -53,6 +53,7 @@ it.each([
 it('a write that commits during the validation is still a conflict', async () => {
   const test = await Reshaping.start({ joining: 0 });
   await test.lead(RIGHT, 2);
+  test.setting.unsealed();
   const client = await test.connect(3);
   await test.setting.all(client, ['begin', 'update t set n = 2 where id >= 100']);
   slowDownValidation(test);

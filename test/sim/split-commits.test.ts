@@ -16,7 +16,7 @@ it.each([
 ])(
   "a %s commit writes to its index's range, which its gateway has not cached yet",
   async (_, data) => {
-    const setting = await Setting.start(3);
+    const setting = await Setting.startUnsealed(3);
     const { world, leader } = setting;
     const splitter = await world.settle(setting.connect(leader));
     const writer = await world.settle(setting.connect(setting.others[0]));
@@ -44,7 +44,7 @@ it.each([
 );
 
 it('a range is not split while a staged part is being appended to its log', async () => {
-  const { world, cluster, leader } = await Setting.start(3);
+  const { world, cluster, leader } = await Setting.startUnsealed(3);
   const node = must(cluster.at(leader).node);
   const { replica, state } = must([...node.store.groups()][0]);
   const { rangeId, generation } = state.descriptor;

@@ -161,7 +161,7 @@ describe.each([false, true])('a table lock, split: %s', (isSplit) => {
   it('finds a deadlock with a commit', async () => {
     const output = await play(isSplit, [
       [0, 'BEGIN; LOCK log'],
-      [1, `BEGIN; ${add('u', 1)}; INSERT INTO log VALUES (1)`],
+      [1, `BEGIN ISOLATION LEVEL SERIALIZABLE; ${add('u', 1)}; INSERT INTO log VALUES (1)`],
       [1, 'COMMIT'],
       [0, 'LOCK u', 1000],
     ]);

@@ -13,7 +13,7 @@ it('application statements do the recorded amount of work', async () => {
 });
 
 it('a foreign key check reuses a row that the block has read, and COMMIT still validates it', async () => {
-  const setting = await Setting.start(4);
+  const setting = await Setting.startUnsealed(4);
   const [gateway] = setting.others;
   const connect = (i: number): Promise<Client> =>
     setting.world.settle(setting.connect(gateway, 'quorate', 'u', i));

@@ -59,7 +59,7 @@ it('are the only objects whose DDL trusts a cached absence of event triggers', a
 });
 
 it('are rolled back when the commit aborts with a serialization conflict', async () => {
-  const at = await Setting.start(2);
+  const at = await Setting.startUnsealed(2);
   const own = await at.world.settle(at.connect(at.leader));
   const other = await at.world.settle(at.connect(at.others[0]));
   await at.all(own, ['CREATE TABLE p (k int PRIMARY KEY); CREATE TEMP TABLE t (n bigint)']);

@@ -142,7 +142,7 @@ describe('the wrapper for temporary tables', () => {
         0,
         'SET force_parallel_mode = on; SET transaction_replay = off; SET read_reservations = off',
       ],
-      [0, 'BEGIN'],
+      [0, 'BEGIN ISOLATION LEVEL SERIALIZABLE'],
       [0, 'SELECT count(*) FROM t WHERE kind = 7'],
       [1, `UPDATE t SET ${change} WHERE k = 120`],
       [0, 'INSERT INTO log VALUES (30)'],

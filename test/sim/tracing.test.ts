@@ -101,7 +101,12 @@ it.each([
   ['count(*)', '40001', '40001 serialization failure'],
 ])('names the cause of a replay after reading %s', async (read, outcome, error) => {
   const { at, other, run, of } = await start();
-  await run('SET read_reservations = off', 'BEGIN', `SELECT ${read} FROM t`, add(1));
+  await run(
+    'SET read_reservations = off',
+    'BEGIN ISOLATION LEVEL SERIALIZABLE',
+    `SELECT ${read} FROM t`,
+    add(1),
+  );
   await at.all(other, ['INSERT INTO t VALUES (201, 0)']);
   expect(await run('COMMIT')).toBe(outcome);
   expect(await of('vote')).toContain('no');

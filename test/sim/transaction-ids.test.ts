@@ -145,7 +145,7 @@ it('writers that wait for one row get ids in their order, and store the snapshot
     `SELECT txid_current() > 0; ${bump}; ${append}`,
     count,
   ];
-  const block = ['BEGIN', 'SELECT txid_current() > 0', bump, append];
+  const block = ['BEGIN ISOLATION LEVEL SERIALIZABLE', 'SELECT txid_current() > 0', bump, append];
   const write = async (node: number): Promise<void> => {
     const client = await at.connect(node);
     const run = async (texts: readonly string[]): Promise<void> => {

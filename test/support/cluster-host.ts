@@ -35,7 +35,27 @@ const SPLITS = ['(2), (3), (10)', "('b'), ('m')", "('2024-02-01'), ('2024-03-01'
  * Scripts in which one session changes what another one's writing block has read. Their output comes from the local KV,
  * which has no seals, so their sessions ask for SERIALIZABLE.
  */
-const UNSEALED_SCRIPTS = ['anomalies.txt', 'failed-statements.txt', 'long-loads.txt', 'read-filters.txt'];
+const UNSEALED_SCRIPTS = [
+  'anomalies.txt',
+  'coord-counters.txt',
+  'coord-fence.txt',
+  'coord-outcomes.txt',
+  'ctid.txt',
+  'deferrable-keys.txt',
+  'draw-order.txt',
+  'event-triggers.txt',
+  'exclusion.txt',
+  'failed-statements.txt',
+  'foreign-keys.txt',
+  'large-object-conflicts.txt',
+  'long-loads.txt',
+  'partition-changes.txt',
+  'pgvector.txt',
+  'read-filters.txt',
+  'replay.txt',
+  'row-revision.txt',
+  'savepoints.txt',
+];
 
 /** A statement that has not finished after this much virtual time counts as blocked by another. */
 const BLOCKED_MS = 400;

@@ -57,8 +57,8 @@ export type OptimisticTxn = TxnContext<
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
 const OPTIMISTIC_LOCKS_MAX = threshold('optimistic-locks.OPTIMISTIC_LOCKS_MAX', 256, 1);
 /**
- * An older transaction waits for its locks. Its snapshot is more likely to be outdated, a round trip adds little to its
- * duration, and its client may be a person who expects to see the wait.
+ * An older transaction waits for its locks, unless its seal does. Its snapshot is more likely to be outdated, a round
+ * trip adds little to its duration, and its client may be a person who expects to see the wait.
  */
 const OPTIMISTIC_AGE_MAX_MS = 1000;
 const NO_TABLES: readonly number[] = [];
@@ -141,7 +141,7 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
     if (footprint.grants.hasReleasedLocks || snapshot.isPinned) return false;
     // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-34).
     if (footprint.presumed?.isEmpty === false || options.mayRunAgain?.() !== true) return false;
-    return env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS;
+    return this.#txn.willSeal || env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS;
   }
 
   /** Returns whether these keys may get optimistic locks, in a table whose mode allows them. */

@@ -3,7 +3,6 @@ import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { type LockStrength, excludes } from '../../../base/kv/lock-strength.ts';
 import { type MaybePromise, thenMaybe } from '../../../base/maybe-promise.ts';
-import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import type { LockRequest, Write } from '../../protocol/requests.ts';
@@ -25,7 +24,7 @@ export function refuseIfSealed(
 ): RefusedReply | undefined {
   const { leader, commit } = job;
   if (!leader.seals.hasHolderBeside(commit.txnId) || commit.passesSeals === true) return undefined;
-  return isBroken('TXN-63') ? undefined : refusalFor(job, writes, stagedSpans);
+  return refusalFor(job, writes, stagedSpans);
 }
 
 function refusalFor(

@@ -13,6 +13,7 @@ import {
   isStaleSnapshot,
 } from '../../../base/kv/kv-errors.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { Job } from '../run/job.ts';
 import type { Portal } from '../run/portal.ts';
@@ -32,7 +33,8 @@ const COMMIT = /^\s*(?:commit|end)\b/i;
 const PEEKED_MAX = 8;
 
 export function isSealing({ block, settings }: SessionWith<'block' | 'settings'>): boolean {
-  return block?.isExplicit === true && settings.config.chosenIsolation !== 'serializable';
+  if (block?.isExplicit !== true || isBroken('TXN-63')) return false;
+  return settings.config.chosenIsolation !== 'serializable';
 }
 
 /** What follows a statement in the client's input. */

@@ -9,6 +9,7 @@
  *   cluster defer=0           like `cluster`, but every table counts as contended
  *   [default] cluster         like `cluster`, with all shortcuts, as a node runs by default
  *   [fast] cluster            like `cluster`, with the shortcuts in `COMMIT_SHORTCUTS`
+ *   [sealed] cluster          like `cluster`, but the sessions do not ask for SERIALIZABLE, so their blocks are sealed
  *   ann:> SQL                 run a statement until it is answered and its follow-up work is done,
  *                             or until it is blocked and only a later command can unblock it
  *   ann: [send]> SQL          send a statement without letting time pass
@@ -100,6 +101,7 @@ class TxnScript {
     // Most scripts show a first run as if its statements were known to need no reservation.
     const contentionOff = command.tag('new') ? [] : (['new'] as const);
     const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff, contentionOff });
+    if (!command.tag('sealed')) setting.unsealed();
     const { world, cluster } = setting;
     const clients = await Promise.all(
       cluster.machines.map(({ id }) => world.settle(setting.connect(id))),

@@ -65,8 +65,9 @@ export function onStage(
   settings = {},
 ): Scenario['play'] {
   return async (broken, seed) => {
-    // The reservations of new statements would prevent the interleavings that the scripts need.
+    // Seals, and the reservations of new statements, would prevent the interleavings that the scripts need.
     const stage = await Stage.start(nodes, { contentionOff: ['new'], ...settings }, seed);
+    stage.at.setting.unsealed();
     const observed = await withBroken(broken, () => script(stage));
     expect(stage.cluster.fatal).toEqual([]);
     return observed;
@@ -95,8 +96,6 @@ export class Stage {
       settings,
     });
     at.cluster.net.faults = { ...CALM_LINKS, delayMinMs: ONE_WAY_MS, delayMaxMs: ONE_WAY_MS };
-    // Seals would prevent the interleavings that the scripts need.
-    at.setting.unsealed();
     const stage = new Stage(at);
     await stage.sql(1, `INSERT INTO t SELECT unnest(ARRAY[-1, 1, 2, 101, 102]), 0, 'x'`);
     if (nodes > 1)

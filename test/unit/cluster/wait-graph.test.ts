@@ -7,6 +7,7 @@ import {
   graphOf,
 } from '../../../cluster/gateway/locks/wait-graph.ts';
 import type { LockWaits } from '../../../cluster/protocol/replies.ts';
+import { SEAL_WAIT } from '../../../cluster/protocol/seals.ts';
 
 function wait(waiter: string, holder: string, harm?: number): LockWaits {
   return { waiters: [waiter as TxnId], holders: [holder as TxnId], harm };
@@ -19,6 +20,26 @@ test.each([
   const reservationWaits = [wait('a', 'b', ofA), wait('b', 'c', ofB)];
   const cycles = findCycles([{ waits: [wait('c', 'a')], reservationWaits, aliases: [] }]);
   expect(cycles.map((each) => each.members.join(''))).toEqual([cycle]);
+});
+
+test.each([
+  ['the younger one releases its seals', [], 'b'],
+  ['one in its COMMIT keeps them', ['b'], 'a'],
+])('if two blocks wait for the seals of each other, %s', (_, committing, victim) => {
+  const reservationWaits = [wait('a', 'b', SEAL_WAIT), wait('b', 'a', SEAL_WAIT)];
+  const report = { waits: [], reservationWaits, aliases: [], committing: committing as TxnId[] };
+  expect(findCycles([report]).map(({ members, remedy }) => [members[0], remedy])).toEqual([
+    [victim, 'unseal'],
+  ]);
+});
+
+test('a cycle of a seal and a row lock aborts no transaction', () => {
+  const report = {
+    waits: [wait('a', 'b')],
+    reservationWaits: [wait('b', 'a', SEAL_WAIT)],
+    aliases: [],
+  };
+  expect(findCycles([report])).toMatchObject([{ members: ['a', 'b'], remedy: 'unseal' }]);
 });
 
 test.each(['p', 'q'])(
