@@ -263,7 +263,8 @@ export function compileRow(bound: Omit<BoundOverRow, 'ctx'>): Compiled {
   return compileIn(overStoredColumns(bound), ids);
 }
 
-function overStoredColumns({ scalar, target }: Omit<BoundOverRow, 'ctx'>): Scalar {
+/** Replaces virtual columns by their expressions. */
+export function overStoredColumns({ scalar, target }: Omit<BoundOverRow, 'ctx'>): Scalar {
   const { table, columns } = target.scan;
   const ids = columns.map(({ id }) => id);
   return withColumnValues(scalar, virtualValues(table, ids));

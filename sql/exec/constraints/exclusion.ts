@@ -1,7 +1,7 @@
 /**
  * Enforces exclusion constraints. Rows are written first, and then the index is searched for rows that conflict with
  * them. The search joins the read set, so if two concurrent transactions add conflicting rows, one of them aborts,
- * wherever the rows are stored.
+ * wherever the rows are stored. Its read filters (exclusion-reads.ts) keep other rows from causing an abort.
  *
  * Index entries are sorted by the `=` columns, and then by the lower bound of a range or network column. If the
  * constraint compares nothing else, a conflict between any two rows implies a conflict between two adjacent entries.
@@ -29,13 +29,17 @@ import { categoryOf } from '../../types/type-registry.ts';
 import { isIdentical } from '../../types/identity.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
-import type { ExecPorts, Yielder } from '../operator.ts';
+import type { Yielder } from '../operator.ts';
 import type { IntervalKeys } from '../indexes/interval-keys.ts';
 import { endOfOrderedEntries, isIntervalKey } from '../indexes/interval-keys.ts';
 import { extentOf, limitsOf } from '../../types/ranges/extents.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { Runahead } from '../runahead.ts';
 import { constraintFence } from '../tables/needed-values.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type { ExclusionEncoder } from './exclusion-reads.ts';
+import { ExclusionReads, GuardedFilter, groupOf } from './exclusion-reads.ts';
+import type { ReferentialPorts } from './referential-ports.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /**
@@ -47,6 +51,8 @@ export type Conflict = readonly [Key, Key];
 interface Entry {
   readonly key: Key;
   readonly values: Row;
+  /** The key at which the scan has found them. */
+  readonly scannedKey: Key;
 }
 
 interface Term {
@@ -106,12 +112,18 @@ class Exclusion {
   }
 
   /** Returns the key of a stored row that conflicts with `row`, which has not been written yet. */
-  *findConflictingKey(txn: KvReads, row: Row): Steps<Key | undefined> {
+  *findConflictingKey(txn: KvReads, row: Row, encoder?: ExclusionEncoder): Steps<Key | undefined> {
     const values = this.#valuesOf(row);
     if (values === undefined) return undefined;
+    const reads = new ExclusionReads(txn, this.#index, encoder);
     if (!this.#neighborsSuffice)
-      return (yield* this.#findConflictingRow(txn, values, undefined))?.key;
-    const around = yield* this.#neighbors(txn, values, 1);
+      return (yield* this.#findConflictingRow(
+        reads,
+        values,
+        undefined,
+        this.#filterOf(reads, [values]),
+      ))?.key;
+    const around = yield* this.#neighbors(reads, values, 1);
     return around.find((entry) => this.#conflicts(values, entry.values))?.key;
   }
 
@@ -120,27 +132,36 @@ class Exclusion {
    * since.
    */
   *conflict(
-    ports: ExecPorts & { readonly txn: KvReads },
+    ports: ReferentialPorts,
     rows: readonly Row[],
     yielder: Yielder,
   ): Steps<Conflict | undefined> {
     const { txn } = ports;
     const all = rows.map((row) => this.#valuesOf(row)).filter((values) => values !== undefined);
+    const reads = new ExclusionReads(txn, this.#index, ports.tables.exclusionFilter);
+    if (!this.#isOrdered && !(yield* this.#mayConflictInTable(reads, all, yielder)))
+      return undefined;
     if (this.#neighborsSuffice && all.length >= SWEPT_ROWS_MIN.value) {
       const groups = all.map((values) => this.#prefixOf(values, this.#equalityColumnCount));
       const start = groups.reduce((least, group) => (group < least ? group : least));
       const last = groups.reduce((most, group) => (group > most ? group : most));
       const span = { start, end: this.#endOf(last) };
       // The scan does not know which rows are new, so the lookups below name the two rows of a conflict.
-      const found = yield* this.#sweep(txn, span, all.length * SWEPT_PER_ROW.value, yielder);
+      const found = yield* this.#sweep(
+        txn,
+        span,
+        all.length * SWEPT_PER_ROW.value,
+        yielder,
+        this.#filterOf(reads, all),
+      );
       if (found === undefined) return undefined;
     }
     const runahead = new Runahead<Row>(txn, ports, (values, { prefetch }) =>
-      this.#conflictAt(prefetch.reads, values),
+      this.#conflictAt(new ExclusionReads(prefetch.reads, this.#index), values),
     );
     try {
       for (const [at, values] of all.entries()) {
-        const found = yield* runahead.during(this.#conflictAt(txn, values), all, at);
+        const found = yield* runahead.during(this.#conflictAt(reads, values), all, at);
         if (found !== undefined) return found;
         yield* yielder.after(SWEPT_PER_ROW.value);
       }
@@ -157,13 +178,14 @@ class Exclusion {
       const found = yield* this.#sweep(txn, whole, Infinity, yielder);
       return found === 'too many' ? undefined : found && [found[1], found[0]];
     }
+    const reads = new ExclusionReads(txn, this.#index);
     const cursor = txn.scan(whole, codecOf(this.#index.table).fence);
     try {
       for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
         for (const { key, values } of this.#entriesOf(rows)) {
           const other = values.includes(null)
             ? undefined
-            : yield* this.#findConflictingRow(txn, values, key);
+            : yield* this.#findConflictingRow(reads, values, key, undefined);
           if (other !== undefined) return [key, other.key];
           yield* yielder.after(SWEPT_PER_ROW.value);
         }
@@ -174,31 +196,89 @@ class Exclusion {
     }
   }
 
-  *#conflictAt(txn: KvReads, values: Row): Steps<Conflict | undefined> {
+  /** Returns the filter for a scan of the ordered entries, or of the table if there are none. */
+  #filterOf(reads: ExclusionReads, all: readonly Row[]): ReadFilter | undefined {
+    if (!this.#isOrdered) return reads.filter('rows', new Map([['', all]]));
+    return reads.filter(
+      'entries',
+      Map.groupBy(all, (values) => this.#prefixOf(values, this.#equalityColumnCount)),
+    );
+  }
+
+  /** Compares all checked rows with the table in one scan. Returns false if none of them has a conflict. */
+  *#mayConflictInTable(
+    reads: ExclusionReads,
+    all: readonly Row[],
+    yielder: Yielder,
+  ): Steps<boolean> {
+    if (all.length === 0) return false;
+    const { table } = this.#index;
+    const options = { filter: this.#filterOf(reads, all) };
+    const cursor = reads.txn.scan(codecOf(table).span, constraintFence(table), options);
+    // The first row with the checked values counts as the checked row itself.
+    const hasOwnRow = new Set<Row>();
+    try {
+      for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+        for (const entry of this.#entriesOf(rows)) {
+          for (const values of all) {
+            if (!this.#conflicts(values, entry.values)) continue;
+            if (hasOwnRow.has(values) || !this.#isSame(values, entry.values)) return true;
+            hasOwnRow.add(values);
+          }
+          yield* yielder.after(all.length);
+        }
+      }
+      return false;
+    } finally {
+      cursor.close();
+    }
+  }
+
+  *#conflictAt(reads: ExclusionReads, values: Row): Steps<Conflict | undefined> {
     const isOwn = (entry: Entry): boolean => this.#isSame(values, entry.values);
     if (this.#neighborsSuffice) {
-      const pair = this.#firstPair(yield* this.#neighbors(txn, values, 2));
+      const pair = this.#firstPair(yield* this.#neighbors(reads, values, 2));
       if (pair === undefined) return undefined;
       const [earlier, later] = pair;
       return isOwn(earlier) && !isOwn(later) ? [earlier.key, later.key] : [later.key, earlier.key];
     }
-    const options = this.#isOrdered ? { limit: 1 } : {};
-    const own = yield* this.#find(txn, this.#spanOf(values, values.length), options, isOwn);
-    const other = own && (yield* this.#findConflictingRow(txn, values, own.key));
+    const filter = this.#filterOf(reads, [values]);
+    const options = this.#isOrdered ? { limit: 1, filter } : { filter };
+    const own = yield* this.#find(reads.txn, this.#spanOf(values, values.length), options, isOwn);
+    const other = own && (yield* this.#findConflictingRow(reads, values, own.key, filter));
     return own && other && [own.key, other.key];
   }
 
   /** Returns the index entry just before the position of `values`, and up to `count` entries from that position on. */
-  *#neighbors(txn: KvReads, values: Row, count: number): Steps<Entry[]> {
+  *#neighbors(reads: ExclusionReads, values: Row, count: number): Steps<Entry[]> {
     const group = this.#spanOf(values, this.#equalityColumnCount);
     const at = this.#prefixOf(values, values.length);
-    const around: Entry[] = [];
-    const back = { reverse: true, limit: 1 };
-    yield* this.#find(txn, { start: group.start, end: at }, back, (one) => around.push(one) > 0);
-    const all = around.length + count;
-    const from = { start: at, end: group.end };
-    yield* this.#find(txn, from, { limit: count }, (one) => around.push(one) === all);
-    return around;
+    const plain = this.#filterOf(reads, [values]);
+    const guarded = plain && new GuardedFilter(group, plain);
+    // The guards are on the side of the ranges that begin earlier.
+    const isDescending = this.#index.columns[this.#equalityColumnCount]?.isDescending === true;
+    const before: Entry[] = [];
+    const back = { reverse: true, limit: 1, filter: isDescending ? plain : guarded };
+    yield* this.#find(
+      reads.txn,
+      { start: group.start, end: at },
+      back,
+      (one) => before.push(one) > 0,
+    );
+    const after: Entry[] = [];
+    const forward = { limit: count, filter: isDescending ? guarded : plain };
+    yield* this.#find(
+      reads.txn,
+      { start: at, end: group.end },
+      forward,
+      (one) => after.push(one) === count,
+    );
+    guarded?.close(
+      reads,
+      values,
+      (isDescending ? after : before).map(({ scannedKey }) => scannedKey),
+    );
+    return [...before, ...after];
   }
 
   *#sweep(
@@ -206,8 +286,9 @@ class Exclusion {
     span: Span,
     most: number,
     yielder: Yielder,
+    filter?: ReadFilter,
   ): Steps<Conflict | 'too many' | undefined> {
-    const cursor = txn.scan(span, codecOf(this.#index.table).fence);
+    const cursor = txn.scan(span, codecOf(this.#index.table).fence, { filter });
     try {
       let entries: Entry[] = [];
       let count = 0;
@@ -234,27 +315,45 @@ class Exclusion {
   }
 
   /** Finds a row that conflicts with `values`, ignoring the row whose key is `own`. */
-  *#findConflictingRow(txn: KvReads, values: Row, own: Key | undefined): Steps<Entry | undefined> {
+  *#findConflictingRow(
+    reads: ExclusionReads,
+    values: Row,
+    own: Key | undefined,
+    filter: ReadFilter | undefined,
+  ): Steps<Entry | undefined> {
+    const { txn } = reads;
     const isWanted = (entry: Entry): boolean =>
       entry.key !== own && this.#conflicts(values, entry.values);
-    let spans = this.#candidates(values);
+    const spans = this.#candidates(values);
     if (this.#intervals !== undefined && isRewriteOn('interval search')) {
       // A search takes a request for each length class, which does not pay for a few entries.
       let count = 0;
       const isLast = (entry: Entry): boolean =>
         ++count === SCANNED_ENTRIES_MAX.value || isWanted(entry);
-      const last = yield* this.#findIn(txn, spans, { limit: SCANNED_ENTRIES_MAX.value }, isLast);
+      const last = yield* this.#findIn(
+        txn,
+        spans,
+        { limit: SCANNED_ENTRIES_MAX.value, filter },
+        isLast,
+      );
       if (last === undefined || isWanted(last)) return last;
-      spans = this.#touching(this.#intervals, values);
+      const prefix = this.#index.prefix + this.#intervals.groupOf(values);
+      const options = { filter: reads.filter('interval keys', groupOf(prefix, values)) };
+      return yield* this.#findIn(
+        txn,
+        this.#touching(this.#intervals, prefix, values),
+        options,
+        isWanted,
+      );
     }
-    return yield* this.#findIn(txn, spans, {}, isWanted);
+    return yield* this.#findIn(txn, spans, { filter }, isWanted);
   }
 
   /** Returns the spans of the ranges that may overlap or adjoin the one in `values`. */
-  #touching(intervals: IntervalKeys, values: Row): Span[] {
+  #touching(intervals: IntervalKeys, prefix: string, values: Row): Span[] {
     const { type, place } = intervals.section;
     const limits = limitsOf('&&', extentOf(type, values[place] ?? null));
-    return intervals.spansIn(this.#index.prefix + intervals.groupOf(values), limits);
+    return intervals.spansIn(prefix, limits);
   }
 
   *#findIn(
@@ -367,13 +466,17 @@ class Exclusion {
     const codec = codecOf(this.#index.table);
     return rows.map((row) => {
       if (!this.#isOrdered) {
-        return { key: row.key, values: this.#valuesOf(codec.readRow(row)) ?? [null] };
+        return {
+          key: row.key,
+          values: this.#valuesOf(codec.readRow(row)) ?? [null],
+          scannedKey: row.key,
+        };
       }
       const values: Datum[] = [];
       const { length } = this.#index.prefix;
       if (isIntervalKey(row.key, length)) must(this.#intervals).decode(row.key, length, values);
       else this.#decode(row.key, length, values);
-      return { key: codec.keyOfPieces(IndexCodec.primaryPieces(row)), values };
+      return { key: codec.keyOfPieces(IndexCodec.primaryPieces(row)), values, scannedKey: row.key };
     });
   }
 }

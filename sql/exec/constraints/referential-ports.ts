@@ -6,6 +6,7 @@ import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptor
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { DeferredConstraints } from './deferred-constraints.ts';
+import type { ExclusionEncoder } from './exclusion-reads.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import type { ExecPorts } from '../operator.ts';
 import type { LockGuard } from '../tables/lock-guard.ts';
@@ -41,6 +42,7 @@ export interface RelatedTables {
     referenced: readonly Row[],
     ctx: EvalContext,
   ): ReadFilter | undefined;
+  readonly exclusionFilter: ExclusionEncoder;
   checksOf(table: TableDescriptor, ctx: EvalContext): readonly CompiledCheck[];
   defaultOf(column: ColumnDescriptor, ctx: EvalContext): Datum;
   readonly triggers: TriggerHost;

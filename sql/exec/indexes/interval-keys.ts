@@ -28,6 +28,8 @@ const EMPTY_CLASS = -2;
 const NO_LOW_CLASS = -1;
 const CLASS: KeyColumn = { type: INT2, isDescending: false, isNullsFirst: false };
 const BOUND: KeyColumn = { ...CLASS, type: FLOAT8 };
+/** The parts of a key between its group columns and its other columns. */
+export const CELL_COLUMNS: readonly KeyColumn[] = [CLASS, BOUND];
 
 /** Returns the end of the entries that are in the order of the index's columns. */
 export function endOfOrderedEntries(prefix: string, index: IndexDescriptor): Key {
@@ -59,7 +61,7 @@ export class IntervalKeys {
     this.#encodeGroup = compileKeyEncoder(at(group), group);
     this.#encodeOthers = compileKeyEncoder(at(others), others);
     this.#decode = compileKeyDecoder(
-      [...at(group), CLASS, BOUND, ...at(others)],
+      [...at(group), ...CELL_COLUMNS, ...at(others)],
       [...group, -1, -1, ...others],
     );
   }

@@ -34,6 +34,7 @@ import { tryPutPacked, writeEach } from './packed-insert.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import type { ExclusionEncoder } from '../constraints/exclusion-reads.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
 import {
   EvaluationWait,
@@ -167,6 +168,8 @@ export interface WriterPorts {
   readonly keyChanges?: KeyChanges | undefined;
   /** Needed by a writer that may delete the row of a published table. */
   readonly transientRows?: TransientRows | undefined;
+  /** Narrows the reads of ON CONFLICT for an exclusion constraint. */
+  readonly exclusionFilter?: ExclusionEncoder;
 }
 
 interface CheckedRows {
@@ -427,8 +430,11 @@ export class TableWriter {
       locks ? this.#lockFor([row], false, upcoming) : undefined,
     );
     const found =
-      (yield* excludedBy(this.#ports.txn, { codec: this.codec, row, arbiters })) ??
-      conflictAmong(this.codec, claims, taken, arbiters);
+      (yield* excludedBy(
+        this.#ports.txn,
+        { codec: this.codec, row, arbiters },
+        this.#ports.exclusionFilter,
+      )) ?? conflictAmong(this.codec, claims, taken, arbiters);
     // PostgreSQL checks the arbiter indexes first. Another duplicate is an error only if none of them has a conflict.
     const used = found === undefined ? firstUsed(claims, taken) : undefined;
     if (used !== undefined) throw this.#duplicate(used, row);
@@ -659,11 +665,12 @@ export class TableWriter {
 export function* excludedBy(
   reads: KvReads,
   { codec, row, arbiters }: Placement,
+  encoder?: ExclusionEncoder,
 ): Steps<RowConflict | undefined> {
   for (const each of codec.indexes) {
     const { index } = each;
     if (!isExclusion(index) || arbiters?.has(index.id) === false) continue;
-    const key = yield* exclusionOf(each).findConflictingKey(reads, row);
+    const key = yield* exclusionOf(each).findConflictingKey(reads, row, encoder);
     if (key !== undefined) return { key, value: undefined };
   }
   return undefined;

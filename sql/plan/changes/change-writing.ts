@@ -204,6 +204,7 @@ export function writerFor(
     lockGuard: execution.related.lockGuard,
     keyChanges: execution.related.keyChanges,
     transientRows: execution.related.transientRows,
+    exclusionFilter: execution.related.exclusionFilter,
     lock: execution.lock,
     format: execution.evalContext,
     shapes,

@@ -34,6 +34,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { jsonReplacer } from '../../compile/scalar-codec.ts';
 import { FRAGMENT_FORMAT } from '../fragments/fragment-codec.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';
+import { EXCLUSION, decodeExclusion } from './exclusion-codec.ts';
 import { COPIED_BYTES_PER_STEP, checkedBytes, compared, meteredReviver } from './filter-work.ts';
 import type { ValueReader } from '../../../base/kv/read-filter.ts';
 import { lazy } from '../../../base/lazy.ts';
@@ -72,6 +73,8 @@ export interface FilterShape {
   readonly order: readonly SortKeyRel[];
   /** Set for SKIP LOCKED, where other workers take the rows that tie with the cutoff. */
   readonly excludesTies?: boolean;
+  /** Set only inside the filter of an exclusion constraint, which compares these values (exclusion-codec.ts). */
+  readonly operands?: readonly Scalar[];
 }
 
 /** Serializes a shape or a part of one. Throws `SqlError` if another node could not decode it. */
@@ -103,6 +106,7 @@ type Instantiate = (
   cutoff: Row,
   budget: FilterBudget,
   read: ValueReader | undefined,
+  accepts: ((operands: Row) => boolean) | undefined,
 ) => RowMatcher;
 
 /**
@@ -111,11 +115,20 @@ type Instantiate = (
  */
 export function filterDecoder(ctx: EvalContext): FilterDecoder {
   const compiled = new Map<string, Instantiate>();
-  return (bytes, budget, read) => {
+  const decode = (
+    bytes: Uint8Array,
+    budget: FilterBudget,
+    read?: ValueReader,
+    accepts?: (operands: Row) => boolean,
+  ): RowMatcher | undefined => {
     budget.stepsLeft -= bytes.length / DECODED_BYTES_PER_STEP;
     if (budget.stepsLeft <= 0) return undefined;
     const reader = new ByteReader(bytes);
-    if (reader.u8() !== FORMAT || reader.u8() !== FRAGMENT_FORMAT) return undefined;
+    const format = reader.u8();
+    if ((format !== FORMAT && format !== EXCLUSION) || reader.u8() !== FRAGMENT_FORMAT)
+      return undefined;
+    if (format === EXCLUSION)
+      return decodeExclusion(reader, budget, (inner, test) => decode(inner, budget, read, test));
     const text = reader.text();
     let instantiate = compiled.get(text);
     if (instantiate === undefined) {
@@ -123,8 +136,9 @@ export function filterDecoder(ctx: EvalContext): FilterDecoder {
       if (compiled.size >= CACHED_SHAPES_MAX.value) compiled.clear();
       compiled.set(text, instantiate);
     }
-    return instantiate(readRow(reader), readRow(reader), budget, read);
+    return instantiate(readRow(reader), readRow(reader), budget, read, accepts);
   };
+  return decode;
 }
 
 function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
@@ -141,7 +155,12 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
     order.map((key) => ({ ...key, expr: compared(key.expr) })),
     env,
   );
-  const scalars = [...shape.conditions, ...order.map(({ expr }) => expr)];
+  const operands = (shape.operands ?? []).map((operand) => env.compile(operand));
+  const scalars = [
+    ...shape.conditions,
+    ...(shape.operands ?? []),
+    ...order.map(({ expr }) => expr),
+  ];
   const terms = scalars.reduce((sum, scalar) => sum + termCount(scalar), 0);
   const compares = lazy(() => contentUsesOf(scalars));
   const decodeKey = compileKeyDecoder(keyColumns, keySlots);
@@ -156,7 +175,7 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
   };
   const hasMissing = valueColumns.some(({ missingAt }) => missingAt !== undefined);
   const sharedDecoder = hasMissing ? undefined : decoderFor([]);
-  return (parameters, cutoff, budget, read) => {
+  return (parameters, cutoff, budget, read, accepts) => {
     const frame = frameOf(ctx, parameters);
     const decodeValue = sharedDecoder ?? decoderFor(parameters);
     const keys = cutoff.length === 0 ? [] : sortKeys.map((key) => key(frame));
@@ -193,11 +212,12 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
       }
       for (let i = 0; i < conditions.length; i++)
         if (conditions[i]?.(row, frame) !== true) return false;
+      if (accepts !== undefined) return accepts(operands.map((operand) => operand(row, frame)));
       return keys.length === 0 || isWithinCutoff(row);
     };
     return {
-      isCount: shape.isCount === true,
-      matchesAll: conditions.length === 0,
+      isCount: shape.isCount === true && accepts === undefined,
+      matchesAll: conditions.length === 0 && accepts === undefined,
       rowKeyOf: (key, value) => {
         if (key.startsWith(prefix)) return key;
         return (prefix + IndexCodec.primaryPieces({ key, value }) + ROW_END) as Key;

@@ -52,7 +52,9 @@ const CHEAP_OPERATORS: ReadonlySet<string> = new Set(
 );
 const CHEAP_FUNCTIONS: ReadonlySet<string> = new Set(
   `abs array_length btrim cardinality char_length date_part date_trunc extract left length lower ltrim mod right
-  rtrim starts_with strpos substr upper`.split(/\s+/),
+  rtrim starts_with strpos substr upper box circle point daterange int4range int8range numrange tsrange tstzrange`.split(
+    /\s+/,
+  ),
 );
 /**
  * The operators that a leader evaluates only if their right operand does not depend on the row, and their left operand
@@ -158,6 +160,23 @@ export function planParameterizedFilter(scan: FilteredScan): ParameterizedFilter
   return (frame) => new ScanFilter(template, parametersOf(template, frame));
 }
 
+/**
+ * Encodes a filter that also computes `operands` for each row. `places` lists those that a leader can evaluate. Returns
+ * undefined if the filter is too large.
+ */
+export function encodeOperandFilter(
+  scan: FilteredScan,
+  operands: readonly Scalar[],
+  frame: ScalarFrame,
+): { readonly bytes: Uint8Array; readonly places: readonly number[] } | undefined {
+  const builder = new ShapeBuilder(scan, false);
+  for (const condition of scan.conditions) builder.addCondition(condition);
+  const places = operands.flatMap((operand, place) => (builder.addOperand(operand) ? place : []));
+  const template = builder.finish();
+  const bytes = encodeFilter(template.shape, parametersOf(template, frame), NO_ROW);
+  return bytes && { bytes, places };
+}
+
 function parametersOf({ parameters }: Template, frame: ScalarFrame): Row {
   return parameters.map((each) => each(NO_ROW, frame));
 }
@@ -261,6 +280,7 @@ class ShapeBuilder {
   readonly #allowsStable: boolean;
   readonly #conditions: Scalar[] = [];
   readonly #order: SortKeyRel[] = [];
+  readonly #operands: Scalar[] = [];
   readonly #parameters: Compiled[] = [];
   readonly #joined: JoinedParameter[] = [];
   #slots = new Set<number>();
@@ -282,6 +302,12 @@ class ShapeBuilder {
   addCondition(condition: Scalar): boolean {
     const portable = this.#portable(condition);
     if (portable !== undefined) this.#conditions.push(portable);
+    return portable !== undefined;
+  }
+
+  addOperand(operand: Scalar): boolean {
+    const portable = this.#portable(operand);
+    if (portable !== undefined) this.#operands.push(portable);
     return portable !== undefined;
   }
 
@@ -322,6 +348,7 @@ class ShapeBuilder {
       ...this.#storedColumns(this.#slots, this.#parameters),
       conditions: this.#conditions,
       order: this.#order,
+      ...(this.#operands.length > 0 && { operands: this.#operands }),
       ...(this.#order.length === this.#scan.cutoff?.sort.keysToTie && { excludesTies: true }),
     };
     return {
@@ -415,7 +442,7 @@ class ShapeBuilder {
 }
 
 /** An enum value is stored as a rank, which compares like text and needs no catalog. */
-function storedType(type: SqlType): SqlType {
+export function storedType(type: SqlType): SqlType {
   if (type.name === 'array' && type.element?.name === 'enum') return TEXT_ARRAY;
   return type.name === 'enum' ? TEXT : type;
 }

@@ -9,6 +9,7 @@ import type { DeferredConstraints } from '../../exec/constraints/deferred-constr
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
 import type { CompiledCheck } from '../../exec/tables/row-entries.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
+import { exclusionFilter } from '../../plan/filters/exclusion-filter.ts';
 import { referrerFilter } from '../../plan/filters/referrer-filter.ts';
 import type { Datum } from '../../types/datum.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
@@ -61,6 +62,7 @@ export function relatedTables(
     countReads: (id, how, rows) => usage.addRows(ctx.databaseCounts, id, how, rows),
     countScans: (table, oid, scans) => usage.addScans(table, oid, scans, ctx.time.statement.ms),
     referrerFilter,
+    exclusionFilter,
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),
       ...compiledChecks(checksOf(table), frameOf(evalContext)),
