@@ -2,7 +2,7 @@
  * What a session tells its transaction so that reads can take reservations (TXN-22, TXN-43). The transaction decides
  * which of them do (cluster/gateway/reservations/policy.ts).
  */
-import type { Span } from '../span.ts';
+import type { Key, Span } from '../span.ts';
 import type { ReservedRows } from './read-filter.ts';
 
 /** Shared reservations delay only writers. An exclusive one also delays other reservations. */
@@ -66,6 +66,11 @@ export interface KvReservations {
   beginRerun(failed: FailedRuns, failures: number): Promise<unknown> | undefined;
   /** Reserves the reads so far, and every later read. Resolves to true if an earlier read may have changed. */
   beginOnlyRun(): Promise<boolean> | undefined;
+  /** Records that a scan has found a row, at `key`, that is newer than a value which the block has drawn (TXN-27). */
+  noteOutdatedDraws(key: Key | undefined): void;
+  /** Whether blocks keep failing in that way in the table, so that a change must first take a turn (TXN-44). */
+  needsTableTurn(tableId: number): boolean;
+  takeTableTurns(tableIds: readonly number[]): Promise<void> | undefined;
 }
 
 /** What a node has learned about one statement's reads in one table, as plain data. */
@@ -75,6 +80,8 @@ export interface SiteEvidence {
   readonly written: number;
   /** The share in which it only read, and a later statement wrote. */
   readonly followed: number;
+  /** The share that wrote any row. */
+  readonly writing: number;
   /** How many more runs without a conflict it takes until its last conflict is forgotten. */
   readonly conflictRuns: number;
 }

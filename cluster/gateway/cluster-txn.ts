@@ -67,6 +67,7 @@ import { wholeRows } from '../../base/kv/whole-rows.ts';
 import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { type AssumedLocks, TxnSeals } from './seals/txn-seals.ts';
+import { placesOfKeys } from './reservations/places.ts';
 import type { SealPart } from './seals/unsealed-work.ts';
 import { type Steps, run, wait } from '../../base/steps.ts';
 
@@ -344,7 +345,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   noteSealCycle(waiting: SealPart | undefined): void {
-    void waiting;
+    const keys = waiting?.work.writes.map(({ key }) => key) ?? [];
+    this.#reservations?.noteLostCycle(placesOfKeys(keys));
   }
 
   /** Waits until the commit may ignore the seals of other transactions. */
@@ -829,7 +831,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.lifecycle.isEnded) return;
     this.lifecycle.enter(state);
     this.services.env.counters.txnsEnded++;
-    this.#reservations?.end(this.#outcome === 'aborted');
+    this.#reservations?.end(this.#outcome);
     this.footprint.parents?.end();
     this.#createdLocks?.noteEnd(this.#outcome);
     this.footprint.writes.close();

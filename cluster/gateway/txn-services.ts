@@ -29,7 +29,7 @@ import type { ParentLocks } from './locks/parent-locks.ts';
 import type { WitnessStorage } from './locks/witness-storage.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import type { Transport } from '../transport/transport.ts';
-import type { HotRows } from './reservations/hot-rows.ts';
+import type { HotSpans } from './reservations/hot-spans.ts';
 import type { ReadEvidence } from './reservations/read-evidence.ts';
 import type { IdSource } from './id-source.ts';
 import type { LocalReplicas } from './reads/local-replicas.ts';
@@ -71,7 +71,7 @@ export interface TxnServices {
   readonly feeds: FeedReaderPorts;
   readonly contention: ContentionTracker;
   readonly readEvidence: ReadEvidence;
-  readonly hotRows: HotRows;
+  readonly hotSpans: HotSpans;
   readonly bulkWindow: BulkWindow;
   readonly snapshots: OpenSnapshots;
   readonly transport: Transport;

@@ -23,6 +23,13 @@ export const IDLE_MIN_MS = 1000;
 /** A holder reports its idle time. Silence may be a stall of its node, and is tolerated this long. */
 export const SILENCE_MS = 5000;
 
+/** Follows a table's prefix in the key of a turn for hot spans (TXN-44). It has the form of an index id that no index has. */
+export const TURN_INFIX = '\x00\x02';
+
+export function isTurnKey(key: Key): boolean {
+  return key.startsWith(TURN_INFIX, 2 + key.charCodeAt(1));
+}
+
 /** Returns the part of `span` that a batch of a scan covers, which extends to the resume key. */
 export function coveredPart(span: Span, resume: Key | undefined, isReverse: boolean): Span {
   if (resume === undefined) return span;

@@ -6,6 +6,7 @@ import type { Application } from './application.ts';
 import { TRIES_MAX } from './client.ts';
 import type { Attempt, History, Interval, Request, Transaction } from './history.ts';
 import { NO_REPLY, SLOW_MS, failureOf, lengthOf, longestGapMs, overlaps } from './history.ts';
+import { turnSharersOf } from './hot-spans.ts';
 
 export type Promised =
   | 'a statement finishes'
@@ -136,21 +137,18 @@ export class Judge {
     );
   }
 
-  /** Blocks take turns for rows that failed blocks have used together, directly or through further rows. */
+  /** Blocks take turns for the hot spans that the earlier failures may have caused. */
   #takingTurnsWith(attempt: Attempt): Attempt[] {
     if (this.#mode !== 'auto' || !attempt.transaction.isBlock) return [];
     const blocks = this.#history.attempts.filter((each) => each.transaction.isBlock);
     const failed = blocks.filter(
       (each) => failureOf(each) !== undefined && each.startMs < attempt.endMs,
     );
-    const rowsOf = ({ transaction }: Attempt): readonly string[] =>
-      transaction.uses.filter((used) => used.includes(':'));
-    const own = rowsOf(attempt);
-    const hot = new Set(own.filter((row) => failed.some((each) => rowsOf(each).includes(row))));
-    for (const row of hot)
-      for (const rows of failed.map(rowsOf))
-        if (rows.includes(row)) for (const each of rows) hot.add(each);
-    return blocks.filter((each) => each !== attempt && rowsOf(each).some((row) => hot.has(row)));
+    const sharesTurns = turnSharersOf(
+      attempt.transaction,
+      failed.map(({ transaction }) => transaction),
+    );
+    return blocks.filter((each) => each !== attempt && sharesTurns(each.transaction));
   }
 
   *#checkCycles({ pid }: Attempt, request: Request): Iterable<Violation> {

@@ -638,7 +638,8 @@ describe('only conflicts wait (TXN-44)', () => {
       expect(one[0] + other[0]).toBeLessThanOrEqual(4);
       expect(bystander[0]).toBe(0);
       expect(bystander[1]).toBeLessThan(350);
-      for (let i = 0; i < 16; i++) await shop.teach(read(1), read(7), write(1, i), write(7, i));
+      // The window closes after 64 commits without a wait, and each node reports 16 at a time.
+      for (let i = 0; i < 48; i++) await shop.teach(read(1), read(7), write(1, i), write(7, i));
       await shop.run(0, 'begin', read(1));
       await shop.run(1, 'begin');
       expect((await shop.start(1, read(7))).output).toMatch(/^SELECT/);

@@ -75,6 +75,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
     failed: () => ({ txnId: this.txnId, reads: [], writtenIds: [], isLarge: false }),
     beginRerun: () => undefined,
     beginOnlyRun: () => undefined,
+    noteOutdatedDraws: () => undefined,
+    needsTableTurn: () => false,
+    takeTableTurns: () => undefined,
   };
   readonly reservationReasons = [];
   readonly group: LockGroup | undefined;

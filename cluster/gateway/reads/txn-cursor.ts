@@ -69,6 +69,7 @@ export class TxnCursor implements KvCursor {
   #limitedBatchesLeft: number;
   /** Whether the current batch must be covered by a reservation. */
   #isReserving = false;
+  #hasBegun = false;
   #decodedOf: DecodedColumns | undefined;
   /** Created if the first batch does not end the scan. */
   #ahead: ReadAhead | undefined;
@@ -119,7 +120,11 @@ export class TxnCursor implements KvCursor {
     const flushing = this.#txn.footprint.deferred.flush(this.#table);
     if (flushing !== undefined) return flushing.then(() => this.#next());
     const { snapshot, avoidance } = this.#txn;
-    const reason = avoidance.beforeBatch(this.#scanned(this.#remaining));
+    const scanned = this.#scanned(this.#remaining);
+    const waiting = this.#hasBegun ? undefined : avoidance.beforeScan(scanned);
+    this.#hasBegun = true;
+    if (waiting !== undefined) return waiting.then(() => this.#next());
+    const reason = avoidance.beforeBatch(scanned);
     this.#isReserving = reason !== undefined;
     if (this.#isReserving)
       return this.#reserveAndFetch(reason === 'new' || this.#limitedBatchesLeft-- > 0);

@@ -17,7 +17,7 @@ import { LockClient, lockRefusal } from '../locks/lock-client.ts';
 import type { Place } from '../routing/by-range.ts';
 import { byRange } from '../routing/by-range.ts';
 import type { TxnContext } from '../txn.ts';
-import { HolderReports } from './holder-reports.ts';
+import { HolderReports, WITHDRAWAL } from './holder-reports.ts';
 
 export type ClaimingTxn = LockOwner &
   TxnContext<'env' | 'router' | 'deadlocks'> & {
@@ -66,6 +66,16 @@ export class ClaimSender {
     const claim = { mode: 'write', span, keys: isLarge ? [] : [key], filter: undefined } as const;
     const waitMaxMs = isSealed ? 0 : (this.#txn.options.lockTimeoutMs?.() ?? 0);
     await this.send([claim], { ...OF_COMMIT, waitMaxMs, mustWin: isSealed });
+  }
+
+  /** Gives up all reservations in the ranges of the claims. It waits for the replies, so that no later request overtakes it. */
+  withdraw(claims: readonly RowClaim[]): MaybePromise<unknown> {
+    const txn = this.#txn;
+    const client = new LockClient(txn, txn.footprint.grants);
+    const request = { kind: 'reserve', txnId: txn.txnId, ...WITHDRAWAL } as const;
+    return byRange(txn.services.router, claims, placeClaim, (range) =>
+      thenMaybe(client.reserve(range, request), ({ kind }) => kind === 'done'),
+    );
   }
 
   send(claims: readonly RowClaim[], terms: Terms): MaybePromise<Granted> {

@@ -33,6 +33,8 @@ export interface ConflictAvoidance {
   beforeGet(keys: readonly Key[], table: Table, filter?: ReadFilter): Promise<void> | undefined;
   /** Called when a lookup has found no row. After a promise, the key must be read again. */
   afterMiss(key: Key, table: Table, filter?: ReadFilter): Promise<void> | undefined;
+  /** Called once, before the first batch of a scan. */
+  beforeScan(scan: ScannedPart): Promise<void> | undefined;
   /** Called before each batch of a scan, with the span that remains. Returns why it must call `reserveScan`. */
   beforeBatch(scan: ScannedPart): ReservationReason | undefined;
   /** With `reach`, it reserves only as much of the span as a batch of that size covers. */
@@ -55,6 +57,7 @@ export const PLAIN: ConflictAvoidance = {
   beginStatement: nothing,
   beforeGet: nothing,
   afterMiss: nothing,
+  beforeScan: nothing,
   beforeBatch: nothing,
   reserveScan: nothing,
   afterBatch: nothing,

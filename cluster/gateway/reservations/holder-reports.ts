@@ -18,12 +18,24 @@ const PROGRESS_SHARE = 0.25;
 /** The shortest interval between those reports during one statement. */
 const REPORT_MIN_MS = 50;
 
+/** The fields of a `reserve` request that gives up a transaction's reservations in one range. */
+export const WITHDRAWAL = {
+  claims: [],
+  action: 'withdraw',
+  timeoutMs: 0,
+  waitMaxMs: 0,
+  readTs: TS_MAX,
+  reach: undefined,
+} as const;
+
 interface ReportPorts {
   readonly env: Env;
   readonly router: RangeRouter;
 }
 
 export class HolderReports implements IdleListener {
+  /** True once the transaction has been idle for so long that a leader may have dropped its reservations. */
+  hasTimedOut = false;
   readonly #ports: ReportPorts;
   readonly #grants: Grants;
   readonly #idleness: Idleness | undefined;
@@ -99,6 +111,8 @@ export class HolderReports implements IdleListener {
   }
 
   #reportIdle(idleMs: number): void {
+    // The leader's count runs on between two reports.
+    this.hasTimedOut ||= idleMs + this.#intervalMs >= this.#timeoutMs;
     const { env, router } = this.#ports;
     const now = env.clock.monotonicMs();
     // After a cycle, the deadlock detector asks every few milliseconds.
@@ -157,18 +171,9 @@ export class HolderReports implements IdleListener {
   withdraw(): void {
     const { router } = this.#ports;
     const { txnId } = this.#grants;
-    const terms = { timeoutMs: 0, waitMaxMs: 0, readTs: TS_MAX, reach: undefined };
     for (const rangeId of this.#ranges.keys()) {
       const generation = router.byId(rangeId)?.generation ?? 0;
-      router.cast({
-        kind: 'reserve',
-        rangeId,
-        generation,
-        txnId,
-        claims: [],
-        action: 'withdraw',
-        ...terms,
-      });
+      router.cast({ kind: 'reserve', rangeId, generation, txnId, ...WITHDRAWAL });
     }
   }
 

@@ -14,6 +14,8 @@ export const QUIET_RUNS = 256;
 const USUAL_SHARE = 1 / 2;
 /** Two blocks that write under a shared reservation form a cycle, so a smaller share is enough for an exclusive one. */
 const OCCASIONAL_SHARE = 1 / 8;
+/** Blocks that write less often than this count as read-only. */
+const RARE_SHARE = 1 / 32;
 
 /** The reads of one statement in one table. */
 export interface ReadFacts {
@@ -99,6 +101,11 @@ export function chooseReservation(
     if (mode === 'exclusive') break;
   }
   return choice;
+}
+
+/** Whether the block of a read may go on to write. One that only reads cannot fail, and so needs no turn (TXN-44). */
+export function mayWrite(evidence: SiteEvidence | undefined): boolean {
+  return evidence === undefined || evidence.runs === 0 || evidence.writing >= RARE_SHARE;
 }
 
 function modeOf(isExclusive: boolean): ReservationMode {

@@ -26,11 +26,12 @@ export class ReadEvidence {
   }
 
   /** Counts a block that has ended. The arguments are those of the shares in `SiteEvidence`. */
-  noteRun(site: string, isWritten: boolean, isFollowed: boolean): void {
+  noteRun(site: string, isWritten: boolean, isFollowed: boolean, isWriting: boolean): void {
     const record = this.#recordOf(site);
     const weight = 1 / Math.min(++record.runs, AVERAGED_RUNS);
     record.written += weight * (Number(isWritten) - record.written);
     record.followed += weight * (Number(isFollowed) - record.followed);
+    record.writing += weight * (Number(isWriting) - record.writing);
     if (record.conflictRuns > 0) record.conflictRuns--;
   }
 
@@ -44,8 +45,10 @@ export class ReadEvidence {
 
   #recordOf(site: string): Site {
     let record = this.#sites.get(site);
-    if (record === undefined)
-      this.#sites.set(site, (record = { runs: 0, written: 0, followed: 0, conflictRuns: 0 }));
+    if (record === undefined) {
+      record = { runs: 0, written: 0, followed: 0, writing: 0, conflictRuns: 0 };
+      this.#sites.set(site, record);
+    }
     return record;
   }
 }

@@ -115,8 +115,10 @@ export class ReadTracker {
       // A block that has waited for a change may have had nothing left to write.
       const isSpared = read.hasMetConflict && isOftenWritten(read);
       if (isWritten || wasWritten || !(isAborted || isSpared)) {
-        evidence.noteRun(site, isWritten || wasWritten, isWritten && isPlain);
-        if (read.hasMissed) evidence.noteRun(siteOfMisses(read), isWritten, isWritten && isPlain);
+        const isFollowed = isWritten && isPlain;
+        const isWriting = hasWrites || isAborted;
+        evidence.noteRun(site, isWritten || wasWritten, isFollowed, isWriting);
+        if (read.hasMissed) evidence.noteRun(siteOfMisses(read), isWritten, isFollowed, isWriting);
       }
       // Any other block without writes would have committed in spite of the change.
       if (isSpared || (read.hasMetConflict && hasWrites)) evidence.noteConflict(site);

@@ -1,68 +1,134 @@
-/** One transaction's use of hot rows (hot-rows.ts): the turns that it must take, and the cycle that it has lost. */
-import { must } from '../../../base/assert.ts';
+/** One block's use of hot spans (hot-spans.ts): the turns that it needs and holds, and the report of its outcome. */
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { Key } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { spanCovers } from '../../../base/span.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Place } from './places.ts';
+import type { KnownSpan } from './table-spans.ts';
+import { type TurnWindow, compareAge } from './turn-window.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import { type HotRows, nameOfScan } from './hot-rows.ts';
-import type { TrackedRead } from './read-tracker.ts';
-import { appended } from '../../../base/short-list.ts';
 
-/** A transaction that locks more rows does not show which of them formed its cycle. Nor does a larger read. */
-const ROWS_MAX = threshold('turn-taker.ROWS_MAX', 16, 2);
+/** A block requests at most this many turns, and then goes on without further ones. */
+const TURNS_MAX = threshold('turn-taker.TURNS_MAX', 16, 1);
+/** It counts as a user of at most this many suspects in each table. */
+const SUSPECTS_MAX = threshold('turn-taker.SUSPECTS_MAX', 64, 1);
+
+export interface Turn {
+  readonly window: TurnWindow;
+  readonly number: number;
+  /** The key to reserve. */
+  readonly key: Key;
+  isGranted: boolean;
+  hasWaited: boolean;
+}
+
+type Services = TxnContext<'self' | 'hotSpans'>['services'];
+
+const NO_TURNS: readonly Turn[] = [];
 
 export class TurnTaker {
-  hasWaited = false;
-  readonly #hot: HotRows;
+  readonly #services: Services;
   readonly #mayUse: (tableId: number) => boolean;
-  #used: Set<Key> | undefined;
-  #taken: Set<Key> | undefined;
-  #lockedKeys: Key[] = [];
+  #turns = NO_TURNS;
+  #requests = 0;
+  /** The tables with recent cycles that it has used, each with the suspects that it has used there. */
+  #used: Map<number, Set<KnownSpan>> | undefined;
   #hasReported = false;
 
-  /** `mayUse` tells whether the transaction may delay all other blocks that use a table's hot rows. */
-  constructor(hot: HotRows, mayUse: (tableId: number) => boolean) {
-    this.#hot = hot;
+  /** `mayUse` tells whether the transaction may delay all other blocks that use a table's hot spans. */
+  constructor(services: Services, mayUse: (tableId: number) => boolean) {
+    this.#services = services;
     this.#mayUse = mayUse;
   }
 
-  /** Returns the turn keys to reserve before these rows, in order. */
-  turnsFor(names: readonly Key[]): Key[] {
-    const turns: Key[] = [];
-    for (const name of names.slice(0, ROWS_MAX.value)) {
-      if (!this.#hot.has(name) || !this.#allows(name)) continue;
-      (this.#used ??= new Set()).add(name);
-      const turn = this.#hot.turnOf(name);
-      if (turn === undefined || this.#taken?.has(turn) === true || !this.#allows(turn)) continue;
-      (this.#taken ??= new Set()).add(turn);
-      turns.push(turn);
+  get count(): number {
+    return this.#turns.length;
+  }
+
+  /** Records a use of the places. Returns a window in which it needs a turn first, in the same order for all blocks. */
+  dueFor(places: readonly Span[]): TurnWindow | undefined {
+    let due: TurnWindow | undefined;
+    for (const place of places) {
+      const tableId = tableIdOf(place.start) ?? 0;
+      const table = this.#services.hotSpans.of(tableId);
+      if (table === undefined || !this.#mayUse(tableId)) continue;
+      this.#used ??= new Map();
+      const suspects = this.#used.getOrInsertComputed(tableId, () => new Set());
+      for (const span of table.at(place)) {
+        const window = span.window?.current;
+        if (window === undefined) {
+          if (suspects.size < SUSPECTS_MAX.value) suspects.add(span);
+        } else if (this.#lacks(window) && (!due || compareAge(window.state, due.state) < 0))
+          due = window;
+      }
     }
-    return turns.sort();
+    return this.#requests < TURNS_MAX.value ? due : undefined;
   }
 
-  noteLock(key: Key): void {
-    if (this.#lockedKeys.length <= ROWS_MAX.value)
-      this.#lockedKeys = appended(this.#lockedKeys, key);
+  #lacks(window: TurnWindow): boolean {
+    return this.#turnIn(window) === undefined && this.#allows(window.state.key);
   }
 
-  /** The rows of the cycle are those that it has locked, and those of `reads`, which have changed or waited. */
-  noteLostCycle(reads: readonly TrackedRead[]): void {
+  #turnIn(window: TurnWindow): Turn | undefined {
+    return this.#turns.find((turn) => turn.window.current === window);
+  }
+
+  /** Whether each of the spans lies inside a hot span for which it holds the only turn. */
+  isAloneAt(spans: readonly Span[]): boolean {
+    return this.count > 0 && spans.every((span) => this.#isAloneAt(span));
+  }
+
+  #isAloneAt(span: Span): boolean {
+    const overlapping = this.#services.hotSpans.of(tableIdOf(span.start) ?? 0)?.at(span) ?? [];
+    return overlapping.some((hot) => {
+      const window = hot.window?.current;
+      return (
+        window?.isExclusive === true && spanCovers(hot, span) && this.#turnIn(window)?.isGranted
+      );
+    });
+  }
+
+  enter(window: TurnWindow): Turn {
+    const number = window.enter(this.#services.self);
+    const key = `${window.state.key}${number}` as Key;
+    const turn = { window, number, key, isGranted: false, hasWaited: false };
+    this.#turns = [...this.#turns, turn];
+    this.#requests++;
+    return turn;
+  }
+
+  /** Drops a turn that its window has lost by narrowing or merging, and returns whether it did. */
+  dropIfLost(turn: Turn): boolean {
+    const { window, number } = turn;
+    if (window.current === window && number < window.turnCount) return false;
+    window.leave(number);
+    this.#turns = this.#turns.filter((each) => each !== turn);
+    return true;
+  }
+
+  /** Reports the block's failure, unless it has done so before. */
+  reportCycle(places: readonly Place[], beganMs: number): void {
     if (this.#hasReported) return;
     this.#hasReported = true;
-    if (this.#lockedKeys.length > ROWS_MAX.value) return;
-    const names = new Set(this.#lockedKeys);
-    for (const { tableId, scan, keys } of reads) {
-      const own = scan ? [nameOfScan(tableId, scan.span, scan.filter)] : keys;
-      if (own.length <= ROWS_MAX.value) for (const name of own) names.add(name);
-    }
-    this.#hot.noteCycle([...names].filter((name) => this.#allows(name)));
+    this.#services.hotSpans.noteCycle(
+      places.filter(({ start }) => this.#allows(start)),
+      [...new Set(this.#turns.map(({ window }) => window.current))],
+      beganMs,
+    );
   }
 
   end(): void {
-    if (this.#used !== undefined && !this.#hasReported)
-      this.#hot.noteUse(this.#used, this.hasWaited);
+    if (this.#used === undefined) return;
+    const { hotSpans } = this.#services;
+    for (const { window, number } of this.#turns) window.leave(number);
+    if (this.#hasReported) return;
+    for (const { window, hasWaited } of this.#turns) hotSpans.noteTurn(window.current, hasWaited);
+    for (const [tableId, suspects] of this.#used)
+      hotSpans.noteCommit(tableId, suspects, this.count > 0);
   }
 
-  #allows(name: Key): boolean {
-    return this.#mayUse(must(tableIdOf(name)));
+  #allows(key: Key): boolean {
+    const tableId = tableIdOf(key);
+    return tableId !== undefined && this.#mayUse(tableId);
   }
 }

@@ -30,16 +30,18 @@ import { TS_MAX, maxTimestamp } from '../../../base/timestamp.ts';
 import type { RowClaim, ScanReach } from '../../protocol/reservations.ts';
 import type { Change } from '../reads/revalidation.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
-import type { TxnContext } from '../txn.ts';
+import type { TxnContext, TxnEnd } from '../txn.ts';
 import { ClaimSender, type ClaimingTxn, type Granted } from './claim-sender.ts';
 import { type ClaimRule, Claims, compacted, pointRead } from './claims.ts';
 import type { ConflictAvoidance, Fetch, ScannedPart } from './conflict-avoidance.ts';
+import { CycleTrail } from './cycle-trail.ts';
 import { type RunningTxn, failedRunsOf, isLargeRun, readsOf } from './failed-runs.ts';
-import { nameOfScan } from './hot-rows.ts';
-import { type Choice, type ReadFacts, chooseReservation } from './policy.ts';
+import { placeOfScan, placeOfTable, placesOfKeys } from './places.ts';
+import { type Choice, type ReadFacts, chooseReservation, mayWrite } from './policy.ts';
 import { ReadTracker, type TrackedRead, siteOfMisses } from './read-tracker.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 import { TurnTaker } from './turn-taker.ts';
+import type { TurnWindow } from './turn-window.ts';
 import { appended } from '../../../base/short-list.ts';
 
 /** From this many failures on, a rerun reserves its locked rows too, because a lock can end before its read. */
@@ -48,14 +50,17 @@ const FAILURES_WITH_LOCKS = 2;
 const FAILURES_WITHOUT_FILTERS = 3;
 
 type Table = TableFence | undefined;
+/** Most nodes know of no cycles, and then never need the places. */
+type Places = () => readonly Span[];
 
 type Txn = ClaimingTxn &
   RunningTxn &
   TxnContext<
-    'self' | 'contention' | 'readEvidence' | 'hotRows' | 'hlc' | 'writeRoom' | 'shortcuts'
+    'self' | 'contention' | 'readEvidence' | 'hotSpans' | 'hlc' | 'writeRoom' | 'shortcuts'
   > & {
     readonly snapshot: Pick<TxnSnapshot, 'ts' | 'isPinned' | 'isHeld'>;
     readonly hasWrites: boolean;
+    readonly beganMs: number;
     holdsLock(key: Key): boolean;
     remoteFetch(keys: readonly Key[], table: Table): Fetch | undefined;
     advanceSnapshot(target: Timestamp): Promise<Change | undefined>;
@@ -70,8 +75,8 @@ interface ProtectedRun {
 interface Wanted {
   readonly reads: readonly ReservedRead[];
   readonly tracked?: TrackedRead | undefined;
-  /** The rows for which it may have to take a turn. */
-  readonly names?: readonly Key[] | undefined;
+  /** The places for which it may have to take a turn. */
+  readonly places?: Places | undefined;
   readonly areLocked?: boolean;
   readonly reach?: ScanReach | undefined;
   readonly fetch?: (() => Fetch | undefined) | undefined;
@@ -82,17 +87,23 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   readonly #txn: Txn;
   readonly #tracker = new ReadTracker();
   readonly #turns: TurnTaker;
+  readonly #trail: CycleTrail;
   #sender: ClaimSender | undefined;
   #claims: Claims | undefined;
   #statement: StatementFacts | undefined;
   #run: ProtectedRun | undefined;
+  #isBlock = false;
+  /** True if the block is in a cycle that `#trail` has recorded. It may still commit after a replay. */
+  #isInCycle = false;
   #hasReadConflict = false;
+  #wasCommitRefused = false;
   /** True while a reserved read is known to have changed. The block can then commit only if it writes nothing. */
   #hasLost = false;
 
   constructor(txn: Txn) {
     this.#txn = txn;
-    this.#turns = new TurnTaker(txn.services.hotRows, (tableId) => this.#mayTakeTurns(tableId));
+    this.#turns = new TurnTaker(txn.services, (tableId) => this.#mayTakeTurns(tableId));
+    this.#trail = new CycleTrail(txn);
   }
 
   get reservesAll(): boolean {
@@ -101,6 +112,7 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
 
   beginStatement({ facts }: TxnStatement): void {
     this.#statement = facts;
+    this.#isBlock ||= facts !== undefined;
     this.#sender?.beginStatement();
   }
 
@@ -143,8 +155,9 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     this.#forgetClaims();
     const claims = this.#claimsFor({ reads });
     if (claims.length === 0) return undefined;
-    const names = reads.filter(isPoint).map(({ start }) => start);
-    return Promise.resolve(thenMaybe(this.#takeTurns(names), () => this.#send(claims, readTs)));
+    const keys = reads.filter(isPoint).map(({ start }) => start);
+    const turning = this.#takeTurns(() => placesOfKeys(keys));
+    return Promise.resolve(thenMaybe(turning, () => this.#send(claims, readTs)));
   }
 
   /** The next reads choose and request their claims again, because one may have been lost. */
@@ -160,9 +173,14 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   beforeGet(keys: readonly Key[], table: Table, filter?: ReadFilter): Promise<void> | undefined {
     const tracked = this.#track(table);
     if (tracked !== undefined) this.#tracker.noteKeys(tracked, keys);
-    return this.#isWanted(tracked, filter)
-      ? this.#reserveKeys(keys, table, filter, tracked)
-      : undefined;
+    if (this.#isWanted(tracked, filter)) return this.#reserveKeys(keys, table, filter, tracked);
+    return this.#mayNeedTurn(tracked, filter) ? this.#enterKeys(keys) : undefined;
+  }
+
+  beforeScan({ span, table, filter }: ScannedPart): Promise<void> | undefined {
+    const tracked = this.#txn.services.hotSpans.isEmpty ? undefined : this.#track(table);
+    if (tracked === undefined || !this.#mayNeedTurn(tracked, filter)) return undefined;
+    return this.#enter(() => [placeOfScan(tracked.tableId, span, filter)]);
   }
 
   afterMiss(key: Key, table: Table, filter?: ReadFilter): Promise<void> | undefined {
@@ -193,7 +211,7 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     const rows = filter?.forReservation();
     const reads = this.#visibleRows(filter) ?? keys.map((key) => pointRead(key, rows));
     const fetch = (): Fetch | undefined => this.#txn.remoteFetch(keys, table);
-    return this.#reserve({ reads, tracked, names: keys, fetch });
+    return this.#reserve({ reads, tracked, places: () => placesOfKeys(keys), fetch });
   }
 
   beforeBatch({ span, table, filter }: ScannedPart): ReservationReason | undefined {
@@ -213,11 +231,11 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     if (start >= end) return undefined;
     const tracked = this.#track(table);
     const visible = this.#visibleRows(filter);
-    const scan = this.#txn.services.hotRows.isEmpty ? undefined : tracked?.scan;
+    const scan = tracked?.scan;
     return this.#reserve({
       reads: visible ?? [{ start, end, rows: filter?.forReservation() }],
       tracked,
-      names: scan && [nameOfScan(must(tracked).tableId, scan.span, scan.filter)],
+      places: scan && (() => [placeOfScan(must(tracked).tableId, scan.span, scan.filter)]),
       reach: visible === undefined ? reach : undefined,
       fetch: fetch && (() => fetch),
     });
@@ -248,18 +266,25 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   beforeLock(keys: readonly Key[], table: Table, options: LockOptions): Promise<void> | undefined {
     const isWrite = table !== undefined && excludes(options.strength, 'share');
     const mayQueue = isWrite && options.isClaim !== true && options.wait === 'block';
-    for (let i = 0; isWrite && i < keys.length; i++) {
-      const key = keys[i] as Key;
-      this.#tracker.noteWrite(this.#statement, table.tableId, key);
-      if (mayQueue) this.#turns.noteLock(key);
-    }
-    const names = mayQueue ? keys : undefined;
-    if (this.#run === undefined)
-      return this.#txn.services.hotRows.isEmpty ? undefined : asPromise(this.#takeTurns(names));
-    const areLocked = this.#run.failures < FAILURES_WITH_LOCKS;
+    for (let i = 0; isWrite && i < keys.length; i++)
+      this.#tracker.noteWrite(this.#statement, table.tableId, keys[i] as Key);
+    const waiting =
+      (mayQueue && !this.#txn.services.hotSpans.isEmpty ? this.#enterKeys(keys) : undefined) ??
+      (this.#run && this.#reserveLocked(keys, options, this.#run));
+    // After a wait, the transaction calls this method again.
+    if (mayQueue && waiting === undefined) this.#trail.noteLock(keys);
+    return waiting;
+  }
+
+  #reserveLocked(
+    keys: readonly Key[],
+    { alsoRead = [] }: LockOptions,
+    { failures }: ProtectedRun,
+  ): Promise<void> | undefined {
+    const areLocked = failures < FAILURES_WITH_LOCKS;
     return (
-      this.#reserve({ reads: (options.alsoRead ?? []).map((key) => pointRead(key)) }) ??
-      this.#reserve({ reads: keys.map((key) => pointRead(key)), names, areLocked })
+      this.#reserve({ reads: alsoRead.map((key) => pointRead(key)) }) ??
+      this.#reserve({ reads: keys.map((key) => pointRead(key)), areLocked })
     );
   }
 
@@ -279,6 +304,9 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
 
   /** Waits for the reservations at which a commit was refused. */
   waitToWrite(key: Key, isLarge: boolean, isSealed: boolean): Promise<void> {
+    this.#trail.endLock();
+    this.#trail.noteContended([pointSpan(key)]);
+    this.#wasCommitRefused = true;
     return (this.#sender ??= new ClaimSender(this.#txn)).waitToWrite(key, isLarge, isSealed);
   }
 
@@ -358,8 +386,12 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   }
 
   #reserve(wanted: Wanted): Promise<void> | undefined {
-    const turning = this.#takeTurns(wanted.names, wanted.tracked);
-    if (isPromise(turning)) return turning.then(() => this.#reserve(wanted));
+    const { places } = wanted;
+    const turning = places && this.#enter(places);
+    if (turning !== undefined) return turning.then(() => this.#reserve(wanted));
+    // The only turn of a window keeps all other blocks away from its spans, and saves a request for each read.
+    if (this.#run === undefined && this.#turns.isAloneAt(wanted.reads)) return undefined;
+    const isFirstRequest = this.#sender === undefined && this.#mayWithdraw;
     const claims = this.#claimsFor(wanted);
     if (claims.length === 0) return undefined;
     const { snapshot, services } = this.#txn;
@@ -368,6 +400,9 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     const sent = this.#send(claims, readTs, wanted.reach, wanted.tracked?.choice?.reason === 'new');
     const onGranted = (granted: Granted): MaybePromise<void> => {
       const { isChanged, hasWaited, reached: span } = granted;
+      // The rows have become hot during the wait. All blocks in their queue would otherwise go on without turns.
+      if (hasWaited && isFirstRequest && places !== undefined && this.#dueFor(places) !== undefined)
+        return this.#requeue(claims, wanted);
       if (span !== undefined) this.#claims?.narrow(must(claims[0]), span);
       if (hasWaited) this.#noteWait(claims, wanted.tracked, isChanged);
       const isOld = (snapshot.ts ?? TS_MAX) < readTs || (isFirst && hasWaited);
@@ -381,6 +416,20 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     return allEnded([sent, fetching]).then(([granted]) => onGranted(granted));
   }
 
+  /** A withdrawal ends all its claims in a range, so it is only for a transaction that depends on none yet. */
+  get #mayWithdraw(): boolean {
+    const { hasWrites, footprint } = this.#txn;
+    const isEmpty = this.#claims === undefined && footprint.grants.locks.size === 0;
+    return isEmpty && !hasWrites && this.#run === undefined;
+  }
+
+  async #requeue(claims: readonly RowClaim[], wanted: Wanted): Promise<void> {
+    this.#claims?.close();
+    this.#claims = undefined;
+    await must(this.#sender).withdraw(claims);
+    await this.#reserve(wanted);
+  }
+
   #send(
     claims: readonly RowClaim[],
     readTs: Timestamp,
@@ -390,6 +439,7 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     const { reservationTimeoutMs: timeoutMs, lockTimeoutMs } = must(this.#txn.options.session);
     // A new statement may belong to blocks that only read. They must not wait for the end of a long job.
     const waitMaxMs = isNew ? Math.min(timeoutMs, lockTimeoutMs || timeoutMs) : lockTimeoutMs;
+    this.#trail.endLock();
     this.#sender ??= new ClaimSender(this.#txn);
     return this.#sender.send(claims, { timeoutMs, waitMaxMs, readTs, reach, sharesWaitMax: isNew });
   }
@@ -433,6 +483,8 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     if (changed?.isReserved !== true || this.#run !== undefined) return;
     this.#forgetClaims();
     this.#hasLost = true;
+    // Its first write would queue behind the other blocks, which would all have formed cycles by the time it fails.
+    if (mayWrite(txn.services.readEvidence.of(changed.site))) this.#reportCycle();
     this.#sender?.reports.withdraw();
   }
 
@@ -446,17 +498,60 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     return right !== undefined && right.policyRole === undefined;
   }
 
-  #takeTurns(names: readonly Key[] | undefined, tracked?: TrackedRead): MaybePromise<void> {
-    if (names === undefined || this.#statement === undefined || this.#hasLost) return undefined;
-    if (this.#txn.services.hotRows.isEmpty) return undefined;
-    const claims = this.#turns.turnsFor(names).map((key): RowClaim => {
-      return { mode: 'exclusive', span: pointSpan(key), keys: [key], filter: undefined };
-    });
-    if (claims.length === 0) return undefined;
-    this.#showReason('hot rows', must(claims[0]));
-    return thenMaybe(this.#send(claims, TS_MAX), ({ hasWaited }) => {
-      this.#turns.hasWaited ||= hasWaited;
-      if (hasWaited) this.#noteWait(claims, tracked, true);
+  /** A read without a reservation takes its turn too, because its rows would change during a later wait for one. */
+  #mayNeedTurn(tracked: TrackedRead | undefined, filter: ReadFilter | undefined): boolean {
+    const { hotSpans, readEvidence } = this.#txn.services;
+    if (hotSpans.isEmpty || tracked === undefined || filter?.candidates !== undefined) return false;
+    return hotSpans.of(tracked.tableId) !== undefined && mayWrite(readEvidence.of(tracked.site));
+  }
+
+  needsTableTurn(tableId: number): boolean {
+    const isKnown = this.#txn.services.hotSpans.of(tableId) !== undefined;
+    return isKnown && this.#turns.dueFor([placeOfTable(tableId)]) !== undefined;
+  }
+
+  takeTableTurns(tableIds: readonly number[]): Promise<void> | undefined {
+    return this.#enter(() => tableIds.map(placeOfTable));
+  }
+
+  #enterKeys(keys: readonly Key[]): Promise<void> | undefined {
+    return this.#enter(() => placesOfKeys(keys));
+  }
+
+  /** Takes the turns for the places, and moves the snapshot past the commits of their earlier holders. */
+  #enter(places: Places): Promise<void> | undefined {
+    if (this.#dueFor(places) === undefined) return undefined;
+    const hasSnapshot = (): boolean => this.#txn.snapshot.ts !== undefined;
+    const turning = this.#takeTurns(places);
+    return asPromise(thenMaybe(turning, () => (hasSnapshot() ? this.#catchUp() : undefined)));
+  }
+
+  #dueFor(places: Places): TurnWindow | undefined {
+    if (this.#statement === undefined || this.#hasLost) return undefined;
+    return this.#txn.services.hotSpans.isEmpty ? undefined : this.#turns.dueFor(places());
+  }
+
+  #takeTurns(places: Places): MaybePromise<void> {
+    const window = this.#dueFor(places);
+    if (window === undefined) return undefined;
+    const turn = this.#turns.enter(window);
+    const { key } = turn;
+    const claim: RowClaim = {
+      mode: 'exclusive',
+      span: pointSpan(key),
+      keys: [key],
+      filter: undefined,
+    };
+    this.#showReason('hot spans', claim);
+    return thenMaybe(this.#send([claim], TS_MAX), ({ hasWaited }) => {
+      turn.isGranted = true;
+      turn.hasWaited = hasWaited;
+      if (hasWaited) this.#noteWait([claim], undefined, false);
+      // The blocks behind it must move to another turn too, and should not wait for its end.
+      const isPassedOn =
+        this.#turns.dropIfLost(turn) && this.#turns.count === 0 && this.#mayWithdraw;
+      const passing = isPassedOn ? must(this.#sender).withdraw([claim]) : undefined;
+      return thenMaybe(passing, () => this.#takeTurns(places));
     });
   }
 
@@ -471,27 +566,47 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
 
   #learnFrom({ key, statement }: ReadConflict): TrackedRead | undefined {
     const { facts } = (statement ?? {}) as TxnStatement;
-    const read = key === undefined ? undefined : this.#tracker.find(facts, tableIdOf(key));
-    if (read === undefined) return undefined;
-    this.#txn.services.readEvidence.noteConflict(read.site);
-    if (read.isReserved) this.#noteLostCycle(read);
+    if (key === undefined) return undefined;
+    this.#trail.changedKey = key;
+    const read = this.#tracker.find(facts, tableIdOf(key));
+    if (read !== undefined) this.#txn.services.readEvidence.noteConflict(read.site);
     return read;
   }
 
-  #noteLostCycle(changed?: TrackedRead): void {
-    const { reads } = this.#tracker;
-    this.#turns.noteLostCycle(reads.filter((read) => read === changed || read.hasWaited));
+  /**
+   * Records that the block has lost a cycle while it waited for these spans. They count toward hot spans when the block
+   * ends, unless it commits after all.
+   */
+  noteLostCycle(spans: readonly Span[]): void {
+    this.#trail.noteContended(spans);
+    this.#isInCycle = true;
+  }
+
+  noteOutdatedDraws(key: Key | undefined): void {
+    const tableId = key && tableIdOf(key);
+    if (typeof tableId === 'number') this.noteLostCycle([placeOfTable(tableId)]);
+  }
+
+  #reportCycle(): void {
+    // A block that idles for so long would lose a turn too, after it has delayed all others.
+    if (!this.#isBlock || this.#sender?.reports.hasTimedOut === true) return;
+    const isExplained = this.#isInCycle || this.#wasCommitRefused || this.#hasReadConflict;
+    this.#trail.endLock(!isExplained && !this.#hasLost);
+    this.#turns.reportCycle(this.#trail.places(this.#tracker.reads), this.#txn.beganMs);
   }
 
   noteReleased(rangeId: number): void {
     this.#sender?.reports.noteReleased(rangeId);
   }
 
-  /** `isAborted` is true after a conflict or a deadlock. */
-  end(isAborted: boolean): void {
+  end(outcome: TxnEnd): void {
+    const isAborted = outcome === 'aborted';
     this.#tracker.report(this.#txn.services.readEvidence, this.#txn.hasWrites, isAborted);
-    // Without a changed read, the cause was a deadlock or an older transaction's reservation.
-    if (isAborted && !this.#hasReadConflict && this.#claims !== undefined) this.#noteLostCycle();
+    // A changed read in a block that has never reserved or waited is no cycle. Reservations prevent the next one.
+    const isUnprotected =
+      this.#hasReadConflict && this.#sender === undefined && this.#txn.waitCount === 0;
+    if (this.#isInCycle ? outcome !== 'committed' : isAborted && !isUnprotected)
+      this.#reportCycle();
     this.#turns.end();
     this.#sender?.reports.end();
     this.#claims?.close();

@@ -183,6 +183,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   }
   if (mayHaveLostRights(job)) return ELSEWHERE;
   const reply = proposeCommit(job, kept, writes);
+  if (job.commit.onePhase) job.leader.reservations.releaseTurns(job.commit.txnId);
   // From here on, the entry in flight protects a one-phase commit.
   if (job.commit.onePhase && job.leader.pending.get(job.commit.attemptId) !== undefined)
     job.leader.seals.release(job.commit.txnId);

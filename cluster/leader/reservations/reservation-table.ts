@@ -23,7 +23,7 @@ import { type Key, intersectSpans, coveringSpan } from '../../../base/span.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
-import { type HeldClaim, IDLE_MIN_MS, SILENCE_MS } from '../../protocol/reservations.ts';
+import { type HeldClaim, IDLE_MIN_MS, SILENCE_MS, isTurnKey } from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';
 import { type Harm, harmOf, rankOfHarm } from './cycle-rule.ts';
 import type { Claim } from './reservation-claims.ts';
@@ -226,6 +226,15 @@ export class ReservationTable {
 
   withdraw(txnId: TxnId): void {
     this.#removeAll((claim) => claim.txnId === txnId && claim.mode !== 'write');
+  }
+
+  /** Releases the turns of a transaction whose commit is proposed, so that the next block starts during its replication. */
+  releaseTurns(txnId: TxnId): void {
+    if (this.#queue.length > 0) this.#removeTurnsOf(txnId);
+  }
+
+  #removeTurnsOf(txnId: TxnId): void {
+    this.#removeAll((claim) => claim.txnId === txnId && isTurnKey(claim.span.start));
   }
 
   /** Removes the claims of a transaction that has ended. Call it after releasing its row locks. */

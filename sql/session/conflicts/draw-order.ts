@@ -153,6 +153,7 @@ export class DrawOrder {
       const conflict = yield* wait(txn.findChangedRead(selection, ts));
       if (conflict === undefined) continue;
       reached('draws: a scan was newer than a drawn value');
+      txn.reservations.noteOutdatedDraws(conflict.key);
       throw new OutdatedDraws(conflict.key, conflict.statement, conflict.read, conflict.tableIds);
     }
   }

@@ -21,6 +21,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { OutdatedDraws } from '../conflicts/draw-order.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
+import { needsTableTurn, takeTableTurns } from '../conflicts/hot-tables.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import { must } from '../../../base/assert.ts';
 import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
@@ -123,7 +124,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     yield* reserveReads(block);
   const isOnlyRun = isChange && needsOnlyRun(ctx, block);
   const waitedFrom =
-    needsTurn || isOnlyRun || ctx.reruns.isDue
+    needsTurn || isOnlyRun || ctx.reruns.isDue || needsTableTurn(ctx, plan)
       ? yield* waitToBegin(ctx, plan, needsTurn, isOnlyRun)
       : undefined;
   const before: BeforeRun | undefined = block && {
@@ -226,6 +227,7 @@ function* waitToBegin(
   const { block, effects, shared } = ctx;
   const [ts, waitCount] = [shared.kv.now(), block?.txn.waitCount];
   if (needsTurn) yield* takePlanTurn(ctx, plan);
+  if (needsTableTurn(ctx, plan)) yield* takeTableTurns(ctx, plan);
   if (ctx.reruns.isDue) yield* protectRerun(ctx);
   if (isOnlyRun) yield* beginOnlyRun(ctx, must(block));
   if (block?.drawOrder.hasTime !== true) return undefined;

@@ -12,6 +12,7 @@ import { UTF8 } from '../../types/text/encoding.ts';
 import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 import { wantsNewerSnapshot } from './newer-snapshot.ts';
 import { WRITE_BYTES_MAX } from '../../programs/row-effects.ts';
+import { needsTableTurn } from '../conflicts/hot-tables.ts';
 import { applyModes } from '../conflicts/table-modes.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -22,6 +23,7 @@ export type RouteContext = SessionWith<
   | 'roles'
   | 'routines'
   | 'settings'
+  | 'statement'
   | 'temporary'
   | 'shared.kv'
   | 'shared.leaderRuns'
@@ -79,7 +81,7 @@ export function rowRouteOf(
   if (program === undefined || rowPrograms === 'off' || shared.observer?.isOn === true)
     return undefined;
   // Only the operators wait for a turn, and protect a rerun.
-  if (applyModes(ctx, plan)) return undefined;
+  if (applyModes(ctx, plan) || needsTableTurn(ctx, plan)) return undefined;
   if (ctx.reruns.isDue) return undefined;
   const write = program.kind === 'change' ? program : undefined;
   // Only the operators confirm a definition before they return a row (SCHEMA-2).

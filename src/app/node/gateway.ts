@@ -12,7 +12,7 @@ import { ContentionTracker } from '../../../base/contention/contention-tracker.t
 import { DeadlockDetector } from '../../../cluster/gateway/locks/deadlock.ts';
 import { AdvisoryLockMonitor } from '../../../cluster/gateway/locks/advisory-lock-monitor.ts';
 import { LockCensus } from '../../../cluster/gateway/locks/lock-census.ts';
-import { HotRows } from '../../../cluster/gateway/reservations/hot-rows.ts';
+import { HotSpans } from '../../../cluster/gateway/reservations/hot-spans.ts';
 import { ReadEvidence } from '../../../cluster/gateway/reservations/read-evidence.ts';
 import { PeerQuestions } from '../../../cluster/gateway/peer-questions.ts';
 import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
@@ -157,7 +157,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     disks: parts.disks,
     contention,
     readEvidence: new ReadEvidence(),
-    hotRows: new HotRows(questions),
+    hotSpans: new HotSpans(questions, env.clock),
     bulkWindow: new BulkWindow(env),
     snapshots: parts.snapshots,
     replicas: store,

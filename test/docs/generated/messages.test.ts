@@ -1,7 +1,7 @@
 /** Generates docs/internals/peer-messages.md. */
 import { expect, it } from 'vitest';
 import { expectPage, prose, table } from './page.ts';
-import { HOT_ROWS_QUESTION } from '../../../cluster/gateway/reservations/hot-rows.ts';
+import { HOT_SPANS_QUESTION } from '../../../cluster/gateway/reservations/hot-spans.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import { QUESTIONS } from '../../../sql/session/questions.ts';
 import { BACKUP_QUESTIONS } from '../../../src/app/backup/questions.ts';
@@ -21,7 +21,7 @@ const ALL_QUESTIONS = [
   ...Object.values(BACKUP_QUESTIONS),
   ...Object.values(ETCD_QUESTIONS),
   CANCEL_QUESTION,
-  HOT_ROWS_QUESTION,
+  HOT_SPANS_QUESTION,
 ];
 
 function duration(ms: number): string {
