@@ -40,8 +40,7 @@ function boundingBoxOf(
   datum: Shape,
 ): { readonly high: Point; readonly low: Point } {
   const radius = type === CIRCLE ? circleOf(datum).radius : 0;
-  const box = shapes.packBox(pointsOf(datum));
-  const [high, low] = [pointOf(box, 0), pointOf(box, 1)];
+  const [high, low] = shapes.boundsOf(pointsOf(datum));
   return {
     high: { x: high.x + radius, y: high.y + radius },
     low: { x: low.x - radius, y: low.y - radius },

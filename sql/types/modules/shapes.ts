@@ -2,6 +2,7 @@
  * Datums of the geometric types. A datum is the binary wire format, with the coordinates as float8. A polygon starts
  * with its point count. A path starts with an is-closed byte and its point count.
  */
+import { asBuffer } from '../../../base/bytes.ts';
 import type { Datum } from '../datum.ts';
 import { withRecentResults } from '../recent-values.ts';
 
@@ -25,17 +26,17 @@ export function packNumbers(numbers: readonly number[], head = 0): Buffer {
 }
 
 export function numbersOf(datum: Datum): number[] {
-  const { buffer, byteOffset, length } = datum as Uint8Array;
-  const view = new DataView(buffer, byteOffset, length);
+  const bytes = asBuffer(datum as Uint8Array);
   const numbers: number[] = [];
-  for (let at = length % 8; at < length; at += 8) numbers.push(view.getFloat64(at));
+  for (let at = bytes.length % 8; at < bytes.length; at += 8) numbers.push(bytes.readDoubleBE(at));
   return numbers;
 }
 
 export function pairsOf(numbers: readonly number[]): Point[] {
-  return Array.from({ length: numbers.length >> 1 }, (_, i) => {
-    return { x: numbers[2 * i] ?? NaN, y: numbers[2 * i + 1] ?? NaN };
-  });
+  const points: Point[] = [];
+  for (let i = 1; i < numbers.length; i += 2)
+    points.push({ x: numbers[i - 1] ?? NaN, y: numbers[i] ?? NaN });
+  return points;
 }
 
 /**
@@ -64,11 +65,17 @@ export function packPoints(points: readonly Point[], head = 0): Buffer {
   );
 }
 
+/** Returns the upper right and the lower left corner of the points' bounding box. */
+export function boundsOf(points: readonly Point[]): readonly [high: Point, low: Point] {
+  return [
+    points.reduce((a, b) => ({ x: Math.max(a.x, b.x), y: Math.max(a.y, b.y) })),
+    points.reduce((a, b) => ({ x: Math.min(a.x, b.x), y: Math.min(a.y, b.y) })),
+  ];
+}
+
 /** Returns the bounding box of the points. */
 export function packBox(points: readonly Point[]): Buffer {
-  const corner = (pick: (a: number, b: number) => number): Point =>
-    points.reduce((a, b) => ({ x: pick(a.x, b.x), y: pick(a.y, b.y) }));
-  return packPoints([corner(Math.max), corner(Math.min)]);
+  return packPoints(boundsOf(points));
 }
 
 export function packPolygon(points: readonly Point[]): Buffer {
