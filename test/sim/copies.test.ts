@@ -40,6 +40,12 @@ const BLOCKS = [
   [`CREATE TABLE c AS ${SLOW}`, 'ALTER TABLE log RENAME TO old', 'ALTER TABLE old RENAME TO log'],
 ].map((texts) => ['BEGIN', ...texts, 'COMMIT']);
 
+/** Without seals, an idle block's sources can change. SERIALIZABLE would also keep a refresh from reading the past. */
+const unsealed =
+  <A extends unknown[]>(test: (...args: A) => Promise<void>) =>
+  (...args: A): Promise<void> =>
+    withBroken('TXN-63', () => test(...args));
+
 async function start(): Promise<Stage> {
   const stage = await Stage.start(3);
   await stage.sql(
@@ -234,7 +240,8 @@ it.each([
     const writing = writer.send(`${increment(2)} AND NOT EXISTS (SELECT FROM v WHERE n > 0)`);
     await stage.world.run(idleMs);
     const results = [await refresher.run('COMMIT'), await stage.world.settle(writing)];
-    expect(results).toEqual(idleMs < 1000 ? ['COMMIT', 'UPDATE 0'] : ['40001', 'UPDATE 1']);
+    const isProtected = idleMs < 1000 || begin !== SERIALIZABLE;
+    expect(results).toEqual(isProtected ? ['COMMIT', 'UPDATE 0'] : ['40001', 'UPDATE 1']);
   }
 });
 
@@ -252,7 +259,7 @@ async function commitAfterWrite(stage: Stage, texts: readonly string[]): Promise
   return client.run('COMMIT');
 }
 
-it('only a transaction that changes nothing but its new relations is ordered at its snapshot', async () => {
+it('only a transaction that changes nothing but its new relations is ordered at its snapshot', unsealed(async () => {
   const stage = await start();
   const others = [
     increment(2),
@@ -282,11 +289,11 @@ it('only a transaction that changes nothing but its new relations is ordered at 
     ['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', 'TABLE t', COPY, 'TABLE t'],
   ])
     expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('COMMIT');
-  const skewed = [COPY, 'INSERT INTO log SELECT n FROM c'];
+  const skewed = ['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', COPY, 'INSERT INTO log SELECT n FROM c'];
   expect(await withBroken('TXN-48', () => commitAfterWrite(stage, skewed))).toBe('COMMIT');
-});
+}));
 
-it('the other reads of a transaction that reads the past are validated', async () => {
+it('the other reads of a transaction that reads the past are validated', unsealed(async () => {
   const stage = await start();
   await stage.sql(
     1,
@@ -299,9 +306,9 @@ it('the other reads of a transaction that reads the past are validated', async (
     [HISTORICAL, 'CREATE TABLE c AS SELECT 1', 'INSERT INTO log SELECT n FROM t, c'],
   ])
     expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('40001');
-});
+}));
 
-it('a rerun does not read the past', async () => {
+it('a rerun does not read the past', unsealed(async () => {
   const stage = await start();
   const client = await stage.connect(3);
   const block = ['BEGIN', `${REFRESH} CONCURRENTLY v`, SLOW, 'COMMIT'];
@@ -310,7 +317,7 @@ it('a rerun does not read the past', async () => {
     await client.run(...block),
   ]);
   expect(result).toEqual(['40001', 'COMMIT']);
-});
+}));
 
 it.each([
   ['RESET ALL', 'BEGIN', '40001'],
@@ -318,7 +325,7 @@ it.each([
   [HISTORICAL, 'BEGIN', '2'],
 ])(
   "a copy after an advisory lock has its previous holder's commit: %s; %s",
-  async (setup, begin, ifChanged) => {
+  unsealed(async (setup, begin, ifChanged) => {
     const stage = await start();
     const lock = 'SELECT pg_advisory_xact_lock(1)';
     const client = await stage.connect(3, setup);
@@ -331,7 +338,7 @@ it.each([
       const rest = [lock, 'CREATE TABLE d AS TABLE log', 'COMMIT', 'SELECT count(*) FROM d'];
       expect(await client.run(...rest)).toBe(end);
     }
-  },
+  }),
 );
 
 it.each([
@@ -381,16 +388,16 @@ it('a refresh never replaces one with a newer snapshot', async () => {
   expect(await withBroken('TXN-48 order', () => race('', 'CONCURRENTLY', 2))).toBe('1');
 });
 
-it('a new view conflicts with a schema change of its source', async () => {
+it('a new view conflicts with a schema change of its source', unsealed(async () => {
   const stage = await start();
   const client = await stage.connect(3, 'BEGIN', 'CREATE MATERIALIZED VIEW c AS TABLE log');
   await stage.sql(2, 'DROP TABLE log');
   expect(await client.run('COMMIT')).toBe('40001');
-});
+}));
 
 it.each(['RESET ALL', 'SET backdate_commits = off', HISTORICAL])(
   'random blocks store the rows of their commit, or one snapshot: %s',
-  async (setup) => {
+  unsealed(async (setup) => {
     const stage = await start();
     const random = seededRandom(PROPERTY_SEED);
     const client = await stage.connect(3, setup);
@@ -421,7 +428,7 @@ it.each(['RESET ALL', 'SET backdate_commits = off', HISTORICAL])(
       const stored = names.map((name) => `SELECT n FROM ${name}`).join(' UNION ');
       if (isCommitted) expect(await client.run(stored), label).toBe(`${isExempt ? first : newest}`);
     }
-  },
+  }),
 );
 
 it('a copy whose commit is undecided delays neither writers nor sequences', async () => {

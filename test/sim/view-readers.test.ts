@@ -74,9 +74,10 @@ it('there is write skew only under historical_copies, or if the rule is broken',
   expect(await withBroken('TXN-62', () => during(stage, [BOOK]))).toEqual(skew);
 });
 
-it('a refresh that takes no reservations fails instead', async () => {
-  const results = await during(await start(), [BOOK], 'SET read_reservations = off');
-  expect(results).toEqual(['continues', 'UPDATE 1', '40001']);
+it('a refresh that takes no reservations is protected by its seal, or else fails', async () => {
+  const play = async (): Promise<string[]> => during(await start(), [BOOK], 'SET read_reservations = off');
+  expect(await play()).toEqual(['waits', 'UPDATE 0', 'COMMIT']);
+  expect(await withBroken('TXN-63', play)).toEqual(['continues', 'UPDATE 1', '40001']);
 });
 
 it('the readers of a view do not conflict with each other', async () => {
