@@ -17,7 +17,7 @@ const OBSTACLES = {
 type Obstacle = readonly [blocker: string, waiter: string];
 
 async function start(): Promise<Stage> {
-  const stage = await Stage.start(3, { contentionOff: ['lock-history', 'new'] });
+  const stage = await Stage.startUnsealed(3, { contentionOff: ['lock-history', 'new'] });
   await stage.sql(
     1,
     `CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1); CREATE TABLE other (n int);

@@ -15,7 +15,7 @@ const insert = (id: number): string => `INSERT INTO t VALUES (${id}, 1, 'x')`;
 const block = (id = 150): string[] => ['BEGIN', insert(id), increment(1)];
 
 async function start(settings = {}): Promise<Stage> {
-  const stage = await Stage.start(3, { deferAfterWaits: 0, ...settings });
+  const stage = await Stage.startUnsealed(3, { deferAfterWaits: 0, ...settings });
   for (const node of [1, 2, 3]) await stage.sql(node, increment(2), increment(2));
   return stage;
 }

@@ -10,7 +10,7 @@ import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 
 /** A table in a set mode learns no reservations, so every wait of a read is that of a rerun. */
 async function start() {
-  const stage = await Stage.start(3);
+  const stage = await Stage.startUnsealed(3);
   await stage.sql(
     3,
     `ALTER TABLE t SET (concurrency_mode = 'locking')`,
@@ -200,7 +200,7 @@ describe('a statement beside steady writers', () => {
 it.each([1, 101])(
   'a migration wins a cycle with an older block that has reserved row %i',
   async (id) => {
-    const stage = await Stage.start(3);
+    const stage = await Stage.startUnsealed(3);
     const [older, migration] = [await stage.connect(1), await stage.connect(3)];
     await older.run('BEGIN', read(id));
     await stage.world.run(100);
@@ -218,7 +218,7 @@ it.each([
 ])(
   'a block with a table lock in %s mode wins a cycle with an older one that has reserved row %i',
   async (mode, id) => {
-    const stage = await Stage.start(3);
+    const stage = await Stage.startUnsealed(3);
     const [older, locker] = [await stage.connect(1), await stage.connect(3)];
     await older.run('BEGIN', read(id));
     await stage.world.run(100);

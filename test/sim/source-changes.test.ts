@@ -50,7 +50,7 @@ const CONFLICTING: readonly (readonly [source: string, change: string])[] = [
 ];
 
 async function start(): Promise<Stage> {
-  const stage = await Stage.start(3);
+  const stage = await Stage.startUnsealed(3);
   await stage.sql(1, SCHEMA);
   return stage;
 }

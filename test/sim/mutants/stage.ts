@@ -66,8 +66,7 @@ export function onStage(
 ): Scenario['play'] {
   return async (broken, seed) => {
     // Seals, and the reservations of new statements, would prevent the interleavings that the scripts need.
-    const stage = await Stage.start(nodes, { contentionOff: ['new'], ...settings }, seed);
-    stage.at.setting.unsealed();
+    const stage = await Stage.startUnsealed(nodes, { contentionOff: ['new'], ...settings }, seed);
     const observed = await withBroken(broken, () => script(stage));
     expect(stage.cluster.fatal).toEqual([]);
     return observed;
@@ -103,6 +102,13 @@ export class Stage {
     // A node that has not cached the table and its leaders would take other paths.
     for (const { id } of at.cluster.machines) await stage.sql(id, 'TABLE t', read(1), read(101));
     await stage.untilBlocked();
+    return stage;
+  }
+
+  /** See `Setting.unsealed`. */
+  static async startUnsealed(...options: Parameters<typeof Stage.start>): Promise<Stage> {
+    const stage = await Stage.start(...options);
+    stage.at.setting.unsealed();
     return stage;
   }
 
