@@ -24,7 +24,7 @@ async function start(): Promise<Stage> {
 /** A block counts the events, runs `step` while another block is open and an event arrives, and then reads `now()`. */
 async function isComplete(stage: Stage, held: string, step: string): Promise<boolean> {
   const holder = await stage.connect(1, 'BEGIN', held);
-  const reader = await stage.connect(3, 'BEGIN ISOLATION LEVEL REPEATABLE READ');
+  const reader = await stage.connect(3, 'BEGIN ISOLATION LEVEL SERIALIZABLE');
   const seen = await reader.run('SELECT count(*) FROM events');
   const stepping = reader.send('SELECT pg_sleep(0.1)', step);
   await stage.sql(2, 'SELECT pg_sleep(0.01)', 'INSERT INTO events DEFAULT VALUES');

@@ -231,7 +231,7 @@ it('shows the blocker of a vote, and ends a cycle through it', async () => {
 it("ends a commit's wait for a reservation at lock_timeout", async () => {
   const { stage, holder, waiter } = await start('reserving');
   const insert = "INSERT INTO t VALUES (5, 0, 'x'), (105, 0, 'x')";
-  await waiter.run('SET lock_timeout = 200', 'BEGIN', insert);
+  await waiter.run('SET lock_timeout = 200', 'BEGIN ISOLATION LEVEL SERIALIZABLE', insert);
   await holder.run('BEGIN', 'SELECT count(*) FROM t WHERE id > 100');
   void holder.send('SELECT pg_sleep(5)');
   expect(await within(stage, 500, waiter.send('COMMIT'))).toBe('55P03');
