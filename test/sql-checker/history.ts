@@ -44,8 +44,10 @@ export function isInterrupted(response: Response | undefined): boolean {
 }
 
 /** Describes the first response that is wrong in any order, if there is one. */
-export function findForbidden(recording: Recording, allowed: Allowed): string | undefined {
-  const { round, requests, hasFaults } = recording;
+export function findForbidden(
+  { round, requests, hasFaults }: Recording,
+  allowed: Allowed,
+): string | undefined {
   for (const { session, reply } of requests) {
     if (reply.status === undefined && !hasFaults) return `session ${session} got no response`;
     for (const { error } of reply.responses) {
@@ -60,7 +62,12 @@ export function findForbidden(recording: Recording, allowed: Allowed): string | 
       if (isForbidden) return `session ${session} got ${error.code}: ${error.message}`;
     }
   }
-  const late = hasFaults ? undefined : transactionsOf(recording).find(hasConflictAtCommit);
+  return undefined;
+}
+
+/** Describes the first COMMIT that a seal should have protected (TXN-63). The oracle's own store has no seals. */
+export function findLateConflict(recording: Recording): string | undefined {
+  const late = recording.hasFaults ? undefined : transactionsOf(recording).find(hasConflictAtCommit);
   return late && `session ${late.session} got a conflict at COMMIT, although its block was sealed`;
 }
 

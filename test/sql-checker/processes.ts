@@ -12,6 +12,7 @@ import type { Endpoint } from './connection.ts';
 import { errorOf } from './connection.ts';
 import { Coverage } from './coverage.ts';
 import { drawRounds } from './generator.ts';
+import { findLateConflict } from './history.ts';
 import { Oracle } from './oracle.ts';
 import { FAULT_ERRORS, Player } from './player.ts';
 import type { Round } from './script.ts';
@@ -84,7 +85,7 @@ async function checkRounds(
     );
     const recording = { ...played, hasFaults };
     coverage.addRound(recording);
-    const violation = await oracle.check(recording);
+    const violation = (findLateConflict(recording) ?? (await oracle.check(recording)));
     return violation === undefined ? undefined : { recording, violation };
   };
   const reproduce = async (round: Round): Promise<Failure | undefined> => {

@@ -16,6 +16,7 @@ import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { Coverage } from './coverage.ts';
 import type { Conditions } from './generator.ts';
 import { THEMES, drawRounds } from './generator.ts';
+import { findLateConflict } from './history.ts';
 import { Oracle } from './oracle.ts';
 import type { Recording, Target } from './player.ts';
 import { Player } from './player.ts';
@@ -154,7 +155,7 @@ async function run(
   try {
     for (const [i, recording] of recordings.entries()) {
       coverage.addRound(recording);
-      const violation = await oracle.check(recording);
+      const violation = (findLateConflict(recording) ?? (await oracle.check(recording)));
       if (violation !== undefined)
         return { ...result, failure: { recording, violation }, number: i + 1 };
     }
