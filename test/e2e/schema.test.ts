@@ -64,7 +64,7 @@ describe('schema changes', () => {
   });
 
   it('conflict with an open transaction, so that only one of the two commits', async () => {
-    const begin = 'BEGIN; SET LOCAL transaction_replay = off';
+    const begin = 'BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL transaction_replay = off';
     await here.query('CREATE TABLE open (n integer)');
     await there.query(`${begin}; INSERT INTO open VALUES (1)`);
     await here.query('ALTER TABLE open ADD COLUMN m integer');

@@ -1,7 +1,6 @@
 /** One block's use of hot spans (hot-spans.ts): the turns that it needs and holds, and the report of its outcome. */
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanCovers } from '../../../base/span.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Place } from './places.ts';
 import type { KnownSpan } from './table-spans.ts';
@@ -18,7 +17,6 @@ export interface Turn {
   readonly number: number;
   /** The key to reserve. */
   readonly key: Key;
-  isGranted: boolean;
   hasWaited: boolean;
 }
 
@@ -73,25 +71,10 @@ export class TurnTaker {
     return this.#turns.find((turn) => turn.window.current === window);
   }
 
-  /** Whether each of the spans lies inside a hot span for which it holds the only turn. */
-  isAloneAt(spans: readonly Span[]): boolean {
-    return this.count > 0 && spans.every((span) => this.#isAloneAt(span));
-  }
-
-  #isAloneAt(span: Span): boolean {
-    const overlapping = this.#services.hotSpans.of(tableIdOf(span.start) ?? 0)?.at(span) ?? [];
-    return overlapping.some((hot) => {
-      const window = hot.window?.current;
-      return (
-        window?.isExclusive === true && spanCovers(hot, span) && this.#turnIn(window)?.isGranted
-      );
-    });
-  }
-
   enter(window: TurnWindow): Turn {
     const number = window.enter(this.#services.self);
     const key = `${window.state.key}${number}` as Key;
-    const turn = { window, number, key, isGranted: false, hasWaited: false };
+    const turn = { window, number, key, hasWaited: false };
     this.#turns = [...this.#turns, turn];
     this.#requests++;
     return turn;

@@ -25,8 +25,6 @@ const QUIET_COMMITS = threshold('turn-window.QUIET_COMMITS', 64, 2);
 const NARROWING = 1 / 4;
 /** A width below 1 still has one turn, and delays the second one. */
 const WIDTH_MIN = 1 / 4;
-/** Only repeated failures at one turn lead below this width. Their cause is then a writer that takes no turns. */
-const EXCLUSIVE_WIDTH_MIN = 1 / 2;
 /** The window closes at this width. */
 const WIDTH_MAX = 1024;
 /** Multiples of the golden ratio are spread evenly over the turns, for any number of nodes. */
@@ -98,11 +96,6 @@ export class TurnWindow {
 
   get turnCount(): number {
     return Math.max(1, Math.floor(this.state.width));
-  }
-
-  /** True if it has one turn, and that turn is enough to protect a read. */
-  get isExclusive(): boolean {
-    return this.turnCount === 1 && this.state.width >= EXCLUSIVE_WIDTH_MIN;
   }
 
   mergeInto(other: TurnWindow): void {

@@ -389,8 +389,6 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     const { places } = wanted;
     const turning = places && this.#enter(places);
     if (turning !== undefined) return turning.then(() => this.#reserve(wanted));
-    // The only turn of a window keeps all other blocks away from its spans, and saves a request for each read.
-    if (this.#run === undefined && this.#turns.isAloneAt(wanted.reads)) return undefined;
     const isFirstRequest = this.#sender === undefined && this.#mayWithdraw;
     const claims = this.#claimsFor(wanted);
     if (claims.length === 0) return undefined;
@@ -544,7 +542,6 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     };
     this.#showReason('hot spans', claim);
     return thenMaybe(this.#send([claim], TS_MAX), ({ hasWaited }) => {
-      turn.isGranted = true;
       turn.hasWaited = hasWaited;
       if (hasWaited) this.#noteWait([claim], undefined, false);
       // The blocks behind it must move to another turn too, and should not wait for its end.

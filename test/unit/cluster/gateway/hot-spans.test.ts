@@ -186,15 +186,6 @@ describe('a window', () => {
     expect(pair.turns()).toEqual([2, 2]);
   });
 
-  it('stops standing for reservations if blocks keep failing at one turn', () => {
-    const pair = new Pair().heat();
-    const isExclusive = (): boolean | undefined => windowAt(pair.peer, row(1))?.isExclusive;
-    for (const id of [100, 200, 300]) pair.fail([row(1), row(id)]);
-    expect(isExclusive()).toBe(true);
-    for (let i = 0; i < 2; i++) pair.fail([row(1), row(2)]);
-    expect(isExclusive()).toBe(false);
-  });
-
   it('closes on all nodes once no block waits', () => {
     const pair = new Pair().heat();
     pair.commit(48, false);
