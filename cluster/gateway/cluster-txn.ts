@@ -354,6 +354,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     await run((this.#seals ??= new TxnSeals(this)).clearCommit());
   }
 
+  get sealLosses(): number {
+    return this.#seals?.losses ?? 0;
+  }
+
   get hasSeals(): boolean {
     return this.#seals !== undefined;
   }

@@ -334,6 +334,7 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     changedKey: optional(KEY),
     grant: optional(GRANT),
     hasWaited: BOOL,
+    counters: WRITES,
   },
 });
 

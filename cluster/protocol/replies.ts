@@ -10,7 +10,7 @@ import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
 import type { LeaderReport } from './bodies/traces.ts';
-import type { LockGrant } from './requests.ts';
+import type { LockGrant, Write } from './requests.ts';
 
 /**
  * The request's range or keys do not match this replica. `descriptors` has the current ranges as far as this node knows
@@ -141,6 +141,8 @@ export interface SealedReply {
   /** Set if the request had locks. */
   readonly grant: LockGrant | undefined;
   readonly hasWaited: boolean;
+  /** The values that the rows of its increments have or are about to get, apart from those that the gateway has tried. */
+  readonly counters: readonly Write[];
 }
 export interface RevalidatedReply {
   readonly kind: 'revalidated';

@@ -259,65 +259,78 @@ async function commitAfterWrite(stage: Stage, texts: readonly string[]): Promise
   return client.run('COMMIT');
 }
 
-it('only a transaction that changes nothing but its new relations is ordered at its snapshot', unsealed(async () => {
-  const stage = await start();
-  const others = [
-    increment(2),
-    'SELECT logged(1)',
-    'SELECT FROM t WHERE id = 2 FOR SHARE',
-    'NOTIFY copied',
-    'SELECT pg_current_xact_id()',
-    `SELECT pg_logical_emit_message(true, 'a', 'b')`,
-    'ALTER TABLE log RENAME TO old',
-    'TRUNCATE log',
-    'DROP TABLE log',
-    'CREATE SCHEMA s',
-    'CREATE ROLE r',
-    'CREATE TABLE child () INHERITS (log)',
-    `${REFRESH} w`,
-  ];
-  for (const texts of [
-    ...others.map((text) => [COPY, text]),
-    ['CREATE TABLE c AS SELECT logged(n) FROM t'],
-    ['CREATE TEMP TABLE c AS TABLE t', 'INSERT INTO log SELECT n FROM c'],
-    ['TABLE t', 'CREATE TABLE c ()'],
-    ['SET backdate_commits = off', COPY],
-  ])
-    expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('40001');
-  for (const texts of [
-    [COPY, 'SAVEPOINT s', 'SELECT logged(1)', 'ROLLBACK TO s'],
-    ['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', 'TABLE t', COPY, 'TABLE t'],
-  ])
-    expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('COMMIT');
-  const skewed = ['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', COPY, 'INSERT INTO log SELECT n FROM c'];
-  expect(await withBroken('TXN-48', () => commitAfterWrite(stage, skewed))).toBe('COMMIT');
-}));
+it(
+  'only a transaction that changes nothing but its new relations is ordered at its snapshot',
+  unsealed(async () => {
+    const stage = await start();
+    const others = [
+      increment(2),
+      'SELECT logged(1)',
+      'SELECT FROM t WHERE id = 2 FOR SHARE',
+      'NOTIFY copied',
+      'SELECT pg_current_xact_id()',
+      `SELECT pg_logical_emit_message(true, 'a', 'b')`,
+      'ALTER TABLE log RENAME TO old',
+      'TRUNCATE log',
+      'DROP TABLE log',
+      'CREATE SCHEMA s',
+      'CREATE ROLE r',
+      'CREATE TABLE child () INHERITS (log)',
+      `${REFRESH} w`,
+    ];
+    for (const texts of [
+      ...others.map((text) => [COPY, text]),
+      ['CREATE TABLE c AS SELECT logged(n) FROM t'],
+      ['CREATE TEMP TABLE c AS TABLE t', 'INSERT INTO log SELECT n FROM c'],
+      ['TABLE t', 'CREATE TABLE c ()'],
+      ['SET backdate_commits = off', COPY],
+    ])
+      expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('40001');
+    for (const texts of [
+      [COPY, 'SAVEPOINT s', 'SELECT logged(1)', 'ROLLBACK TO s'],
+      ['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', 'TABLE t', COPY, 'TABLE t'],
+    ])
+      expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('COMMIT');
+    const skewed = [
+      'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE',
+      COPY,
+      'INSERT INTO log SELECT n FROM c',
+    ];
+    expect(await withBroken('TXN-48', () => commitAfterWrite(stage, skewed))).toBe('COMMIT');
+  }),
+);
 
-it('the other reads of a transaction that reads the past are validated', unsealed(async () => {
-  const stage = await start();
-  await stage.sql(
-    1,
-    `CREATE FUNCTION bumped() RETURNS int LANGUAGE sql AS '${increment(2)} RETURNING n'`,
-  );
-  for (const texts of [
-    ['TABLE t', `${REFRESH} CONCURRENTLY v`],
-    [`${REFRESH} CONCURRENTLY v`, 'SELECT n FROM t WHERE id = 1'],
-    [HISTORICAL, 'CREATE TABLE c AS SELECT n, bumped() FROM t'],
-    [HISTORICAL, 'CREATE TABLE c AS SELECT 1', 'INSERT INTO log SELECT n FROM t, c'],
-  ])
-    expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('40001');
-}));
+it(
+  'the other reads of a transaction that reads the past are validated',
+  unsealed(async () => {
+    const stage = await start();
+    await stage.sql(
+      1,
+      `CREATE FUNCTION bumped() RETURNS int LANGUAGE sql AS '${increment(2)} RETURNING n'`,
+    );
+    for (const texts of [
+      ['TABLE t', `${REFRESH} CONCURRENTLY v`],
+      [`${REFRESH} CONCURRENTLY v`, 'SELECT n FROM t WHERE id = 1'],
+      [HISTORICAL, 'CREATE TABLE c AS SELECT n, bumped() FROM t'],
+      [HISTORICAL, 'CREATE TABLE c AS SELECT 1', 'INSERT INTO log SELECT n FROM t, c'],
+    ])
+      expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('40001');
+  }),
+);
 
-it('a rerun does not read the past', unsealed(async () => {
-  const stage = await start();
-  const client = await stage.connect(3);
-  const block = ['BEGIN', `${REFRESH} CONCURRENTLY v`, SLOW, 'COMMIT'];
-  const { result } = await besideWriter(stage, async () => [
-    await client.run(...block),
-    await client.run(...block),
-  ]);
-  expect(result).toEqual(['40001', 'COMMIT']);
-}));
+it(
+  'a rerun does not read the past',
+  unsealed(async () => {
+    const stage = await start();
+    const client = await stage.connect(3);
+    const block = ['BEGIN', `${REFRESH} CONCURRENTLY v`, SLOW, 'COMMIT'];
+    const { result } = await besideWriter(stage, async () => [
+      await client.run(...block),
+      await client.run(...block),
+    ]);
+    expect(result).toEqual(['40001', 'COMMIT']);
+  }),
+);
 
 it.each([
   ['RESET ALL', 'BEGIN', '40001'],
@@ -388,12 +401,15 @@ it('a refresh never replaces one with a newer snapshot', async () => {
   expect(await withBroken('TXN-48 order', () => race('', 'CONCURRENTLY', 2))).toBe('1');
 });
 
-it('a new view conflicts with a schema change of its source', unsealed(async () => {
-  const stage = await start();
-  const client = await stage.connect(3, 'BEGIN', 'CREATE MATERIALIZED VIEW c AS TABLE log');
-  await stage.sql(2, 'DROP TABLE log');
-  expect(await client.run('COMMIT')).toBe('40001');
-}));
+it(
+  'a new view conflicts with a schema change of its source',
+  unsealed(async () => {
+    const stage = await start();
+    const client = await stage.connect(3, 'BEGIN', 'CREATE MATERIALIZED VIEW c AS TABLE log');
+    await stage.sql(2, 'DROP TABLE log');
+    expect(await client.run('COMMIT')).toBe('40001');
+  }),
+);
 
 it.each(['RESET ALL', 'SET backdate_commits = off', HISTORICAL])(
   'random blocks store the rows of their commit, or one snapshot: %s',

@@ -363,6 +363,56 @@ describe('seals', () => {
   });
 });
 
+describe('a sealed block', () => {
+  it('commits although a commit that had waited for seals has since given up its place', async () => {
+    const stage = await Stage.start(3);
+    await stage.sql(1, 'CREATE TABLE log (n int)');
+    const first = await stage.connect(1, 'BEGIN', LOG, read(1));
+    const block = await stage.connect(2, 'BEGIN', read(102));
+    const both = `${increment(1)}; INSERT INTO t VALUES (108, 0, '')`;
+    const writing = await send(stage, await stage.connect(3), both);
+    expect(await block.run('SELECT count(id) FROM t WHERE id > 105')).toBe('0');
+    await first.run('COMMIT');
+    expect(await block.run(LOG)).toBe('INSERT 0 1');
+    await stage.world.run(1500);
+    expect(await block.run('COMMIT')).toBe('COMMIT');
+    expect(await writing.result()).toBe('UPDATE 1; INSERT 0 1');
+  });
+
+  it('waits in its COMMIT beyond statement_timeout', async () => {
+    const stage = await start();
+    const older = await stage.connect(2, 'SET statement_timeout = 1000', 'BEGIN', increment(1));
+    const younger = await stage.connect(3, 'BEGIN', LOG, read(1));
+    void younger.send('SELECT pg_sleep(3)', 'COMMIT');
+    expect(await older.run('COMMIT')).toBe('COMMIT');
+  });
+
+  it('does not wait for its own claim on a sequence after ROLLBACK TO', async () => {
+    const stage = await start();
+    const undone = ['SAVEPOINT s', 'ALTER SEQUENCE numbers RESTART', 'ROLLBACK TO s'];
+    const block = await stage.connect(2, 'CREATE SEQUENCE numbers', 'BEGIN', LOG, ...undone);
+    expect(await block.run("SELECT nextval('numbers')")).toBe('1');
+  });
+
+  it('stays sealed if the default isolation level changes', async () => {
+    const block = ['BEGIN', read(1), 'SET default_transaction_isolation = serializable', LOG];
+    expect(await beside(await start(), block, increment(1))).toEqual([
+      'waits',
+      'COMMIT',
+      'UPDATE 1',
+    ]);
+  });
+
+  it('does not begin with LISTEN', async () => {
+    const block = ['BEGIN', read(1), 'LISTEN news'];
+    expect(await beside(await start(), block, increment(1))).toEqual([
+      'continues',
+      'COMMIT',
+      'UPDATE 1',
+    ]);
+  });
+});
+
 describe('a hot counter', () => {
   /** Makes all nodes defer the updates of the table. */
   async function startHot(definition: string, first = '0'): Promise<Stage> {
@@ -417,6 +467,33 @@ describe('a hot counter', () => {
       'COMMIT',
       'COMMIT',
     ]);
+  });
+
+  it('is protected again after ROLLBACK TO has undone its early run', async () => {
+    const block = ['BEGIN', ADD, 'SAVEPOINT s', 'SELECT n FROM c WHERE id = 5', 'ROLLBACK TO s'];
+    const other = ['BEGIN', ADD, 'DELETE FROM c WHERE id = 1', 'COMMIT'];
+    expect(await beside(await startHot('int'), block, ...other)).toEqual([
+      'waits',
+      'COMMIT',
+      'COMMIT',
+    ]);
+  });
+
+  it('that has neared its limit during a wait fails the statement', async () => {
+    const stage = await startHot('int');
+    const holder = await stage.connect(1, 'BEGIN', 'UPDATE c SET n = 2147483647 WHERE id = 1');
+    const adding = await send(stage, await stage.connect(2, 'BEGIN'), ADD);
+    expect([adding.isWaiting, await holder.run('COMMIT')]).toEqual([true, 'COMMIT']);
+    expect(await adding.result()).toBe('22003');
+  });
+
+  it('takes its lock if its COMMIT was sent too, but is not reached', async () => {
+    const stage = await startHot('int');
+    const holder = await stage.connect(2, 'BEGIN');
+    expect(await holder.run(`${ADD} AND n < 1; SAVEPOINT s; SELECT 1 / 0; COMMIT`)).toBe('22012');
+    await holder.run('ROLLBACK TO s');
+    const adding = await send(stage, await stage.connect(3), ADD);
+    expect([adding.isWaiting, await holder.run('COMMIT')]).toEqual([true, 'COMMIT']);
   });
 
   it('is not delayed by the readers of its other columns', async () => {

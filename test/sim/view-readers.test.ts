@@ -75,7 +75,8 @@ it('there is write skew only under historical_copies, or if the rule is broken',
 });
 
 it('a refresh that takes no reservations is protected by its seal, or else fails', async () => {
-  const play = async (): Promise<string[]> => during(await start(), [BOOK], 'SET read_reservations = off');
+  const play = async (): Promise<string[]> =>
+    during(await start(), [BOOK], 'SET read_reservations = off');
   expect(await play()).toEqual(['waits', 'UPDATE 0', 'COMMIT']);
   expect(await withBroken('TXN-63', play)).toEqual(['continues', 'UPDATE 1', '40001']);
 });

@@ -67,7 +67,9 @@ export function findForbidden(
 
 /** Describes the first COMMIT that a seal should have protected (TXN-63). The oracle's own store has no seals. */
 export function findLateConflict(recording: Recording): string | undefined {
-  const late = recording.hasFaults ? undefined : transactionsOf(recording).find(hasConflictAtCommit);
+  const late = recording.hasFaults
+    ? undefined
+    : transactionsOf(recording).find(hasConflictAtCommit);
   return late && `session ${late.session} got a conflict at COMMIT, although its block was sealed`;
 }
 

@@ -85,7 +85,7 @@ async function checkRounds(
     );
     const recording = { ...played, hasFaults };
     coverage.addRound(recording);
-    const violation = (findLateConflict(recording) ?? (await oracle.check(recording)));
+    const violation = findLateConflict(recording) ?? (await oracle.check(recording));
     return violation === undefined ? undefined : { recording, violation };
   };
   const reproduce = async (round: Round): Promise<Failure | undefined> => {

@@ -155,7 +155,7 @@ async function run(
   try {
     for (const [i, recording] of recordings.entries()) {
       coverage.addRound(recording);
-      const violation = (findLateConflict(recording) ?? (await oracle.check(recording)));
+      const violation = findLateConflict(recording) ?? (await oracle.check(recording));
       if (violation !== undefined)
         return { ...result, failure: { recording, violation }, number: i + 1 };
     }

@@ -48,6 +48,7 @@ type Txn = {
   readonly reservations: Pick<TxnReservations, 'waitToWrite'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   readonly hasSeals: boolean;
+  readonly sealLosses: number;
   readonly isSealedCommit: boolean;
   clearCommit(): Promise<void>;
   waitInCommit(wait: () => Promise<unknown>): Promise<void>;
@@ -73,8 +74,8 @@ const PARTS_WITHIN_HORIZON = threshold('commit.PARTS_WITHIN_HORIZON', 120, 8);
 interface History {
   readonly refusals: Refusal['reason'][];
   mayUseLeases: boolean;
-  /** True once the commit has waited for the seals of other transactions. */
-  isCleared: boolean;
+  /** The transaction's `sealLosses` when it last waited for the seals of others. A loss voids that wait. */
+  clearedAt: number | undefined;
   /** An attempt whose age the next one keeps. */
   blocked: AttemptId | undefined;
 }
@@ -83,20 +84,20 @@ interface History {
 const NO_HISTORY: History = {
   refusals: [],
   mayUseLeases: true,
-  isCleared: false,
+  clearedAt: undefined,
   blocked: undefined,
 };
 
 /** Resolves to the commit timestamp. Throws `conflict`, `ambiguous`, `unavailable` or `overloaded`. */
 export async function commitWrites(txn: Txn): Promise<Timestamp> {
   const { footprint, services } = txn;
-  // A leader knows only the spans of a large commit's parts, and they may cover more than its seals do.
-  const isCleared = footprint.writes.isLarge && txn.hasSeals;
-  if (isCleared) await txn.waitInCommit(() => txn.clearCommit());
   const ignoresSeals =
     (txn.options.passesSeals ?? txn.options.skipsRowLocks) === true &&
     services.version.current >= SAFE_DEFAULTS_VERSION;
   for (let history = NO_HISTORY; ;) {
+    // A leader knows only the spans of a large commit's parts, and they may cover more than its seals do.
+    if (footprint.writes.isLarge && txn.hasSeals && history.clearedAt !== txn.sealLosses)
+      await waitForSeals(txn, (history = { ...history, refusals: [...history.refusals] }));
     if (footprint.presumed !== undefined) await footprint.presumed.beforeAttempt();
     const confirming = footprint.unconfirmed?.beforeAttempt(services.router, footprint.writes);
     if (confirming !== undefined) await confirming;
@@ -104,7 +105,7 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     const lockedKeys = isPromise(locks) ? await locks : locks;
     const { blocked, mayUseLeases } = history;
     const attemptId = blocked === undefined ? newAttemptId(txn) : services.ids.sameAgeAs(blocked);
-    const passesSeals = isCleared || history.isCleared || ignoresSeals;
+    const passesSeals = history.clearedAt === txn.sealLosses || ignoresSeals;
     const plan = { attemptId, lockedKeys, mayUseLeases, passesSeals };
     const result = await admit(txn, plan);
     if (typeof result === 'number') return result;
@@ -152,8 +153,7 @@ async function applyRemedy(
   } else if (reason === 'sealed') {
     reached('commit: waited for a seal');
     await txn.aborting;
-    await txn.waitInCommit(() => txn.clearCommit());
-    history.isCleared = true;
+    await waitForSeals(txn, history);
   } else if (reason === 'lease') {
     reached('read lease: ended before the commit');
     await txn.aborting;
@@ -166,6 +166,13 @@ async function applyRemedy(
     await txn.waitInCommit(() => txn.tableLocks.waitAtCommit(must(refusal.key)));
   } else if (!mayRepeat || !(await tryPredicateReads(txn, refusal.key)))
     throw errorOf(txn, refusal);
+}
+
+function waitForSeals(txn: Txn, history: History): Promise<void> {
+  return txn.waitInCommit(async () => {
+    await txn.clearCommit();
+    history.clearedAt = txn.sealLosses;
+  });
 }
 
 /** The blocker is committing, so its own waits for this transaction are brief, and no cycle can last. */

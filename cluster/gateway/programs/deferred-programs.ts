@@ -25,7 +25,7 @@ import type { DeferrableProgram, RowTxn } from '../../../base/kv/row-programs.ts
 import { must } from '../../../base/assert.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { spanContains } from '../../../base/span.ts';
-import type { DeferredProgram } from '../../protocol/requests.ts';
+import type { DeferredProgram, Write } from '../../protocol/requests.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
@@ -57,8 +57,8 @@ interface Deferred extends DeferredProgram {
   /** The program's sequence number among the transaction's writes. */
   readonly seq: number;
   readonly program: DeferrableProgram;
-  /** Set in a sealed block. */
-  readonly increment: Increment | undefined;
+  /** Set in a sealed block, while the program cannot fail. Each new object needs a new seal. */
+  increment: Increment | undefined;
 }
 
 /** A deferred program that was flushed. `seq` is the transaction's write sequence number after the program ran. */
@@ -115,6 +115,18 @@ export class DeferredPrograms implements Assumptions {
       let next = 0;
       return areKnown.map((isKnown) => isKnown || found[next++] === true);
     });
+  }
+
+  /** True if a program must be flushed before a seal. */
+  get mayFail(): boolean {
+    return this.#list.length > 0 && this.#list.some(({ increment }) => increment === undefined);
+  }
+
+  /** Tests an increment against a value that its leader has. This node's replica may have been behind. */
+  checkIncrement({ key, value }: Write): void {
+    const deferred = this.#list.find((each) => each.key === key);
+    if (deferred !== undefined && (value && deferred.program.tryIncrement(value)) == null)
+      deferred.increment = undefined;
   }
 
   has(key: Key): boolean {
@@ -207,6 +219,8 @@ export class DeferredPrograms implements Assumptions {
     this.#isFlushing = true;
     try {
       for (const next of programs) {
+        // While it asks for the lock, its seal lets other writers pass. ROLLBACK TO can make it deferred again.
+        next.increment &&= { ...next.increment };
         if (!(await next.program.run(this.#txn))) throw mispredicted();
         this.#list = this.#list.filter((each) => each !== next);
         (this.#flushed ??= []).push({ deferred: next, seq: this.#txn.footprint.writes.seq });

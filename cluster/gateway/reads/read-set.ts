@@ -431,15 +431,20 @@ export class ReadSet {
     const scans = this.#skippingSince(count);
     const keep = this.#spans.length - (this.#count - count - scans.length);
     this.#count = count;
+    const sealedLater = this.#sealedCount - Math.max(0, keep);
     this.#sealedCount = Math.min(this.#sealedCount, Math.max(0, keep));
     for (const [candidates, scan] of scans) {
       if (within !== undefined) scan.at = this.#count++;
       else if (this.#skipping?.delete(candidates)) this.#candidateReads -= candidates.size;
     }
-    for (const span of this.#spans.splice(Math.max(0, keep))) {
+    const later = this.#spans.splice(Math.max(0, keep));
+    for (let i = 0; i < later.length; i++) {
+      const span = later[i] as Read;
       const isKept = this.#keptChecks?.has(span.start) === true && isExistenceCheck(span);
       if (!isKept && (within === undefined || spanCovers(within, span))) {
         (isExistenceCheck(span) ? this.#existenceChecks : this.#points)?.delete(span.start);
+        // A leader releases the claim only when a new seal replaces all of them.
+        if (i < sealedLater) this.forgetSeals();
       } else {
         this.#spans.push(span);
         this.#count++;

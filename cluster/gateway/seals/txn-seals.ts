@@ -61,6 +61,8 @@ const NO_LOCKS: readonly RowLock[] = [];
 export class TxnSeals implements HeldSeals {
   /** True during the COMMIT of a block whose last statement was sealed. */
   isCommitting = false;
+  /** Counts how often all seals were released, which can happen during a step. */
+  losses = 0;
   readonly #txn: Txn;
   readonly #sealed = new SealedSoFar();
   #batches: Batch[] = [];
@@ -71,8 +73,6 @@ export class TxnSeals implements HeldSeals {
   #staleIntents = Infinity;
   /** The read set and the write buffer that the seals describe. A replay replaces both. */
   #run: Pick<SealedFootprint, 'reads' | 'writes'>;
-  /** Counts how often all seals were released, which can happen during a step. */
-  #losses = 0;
   #releasedAt = 0;
   #waiting: SealPart | undefined;
 
@@ -88,14 +88,15 @@ export class TxnSeals implements HeldSeals {
     const txn = this.#txn;
     const { footprint, services } = txn;
     for (let moves = 0; ;) {
+      if (footprint.deferred.mayFail) yield* wait(footprint.deferred.flush('any'));
       this.#followReplacements();
-      const losses = this.#losses;
+      const losses = this.losses;
       const parts = this.#sealed.partsOf(footprint, services.router, this.#assumedLocks(), true);
       const step = this.#step;
       const outcome = parts.length === 0 ? 'granted' : yield* this.#send(parts, false);
-      if (outcome === 'granted' && losses === this.#losses) {
+      if (outcome === 'granted' && losses === this.losses) {
         this.#noteSuccess(step, parts);
-        return undefined;
+        if (!footprint.deferred.mayFail) return undefined;
       }
       if (outcome === 'moved' && ++moves > MOVES_MAX)
         throw new KvError('unavailable', MOVED_TOO_OFTEN);
@@ -108,9 +109,9 @@ export class TxnSeals implements HeldSeals {
   *clearCommit(): Steps<void> {
     const { footprint, services } = this.#txn;
     for (let moves = 0; moves <= MOVES_MAX; moves++) {
-      const losses = this.#losses;
+      const losses = this.losses;
       const parts = new SealedSoFar().partsOf(footprint, services.router, NO_LOCKS, false);
-      if ((yield* this.#send(parts, true)) === 'granted' && losses === this.#losses) return;
+      if ((yield* this.#send(parts, true)) === 'granted' && losses === this.losses) return;
     }
     throw new KvError('unavailable', MOVED_TOO_OFTEN);
   }
@@ -179,6 +180,7 @@ export class TxnSeals implements HeldSeals {
         reply = yield* wait(this.#request(must(parts[i]), step, isCommit, true));
       if (reply.kind !== 'sealed') return yield* this.#overcome(reply);
       if (reply.outcome === 'changed') return { key: reply.changedKey };
+      for (const row of reply.counters) this.#txn.footprint.deferred.checkIncrement(row);
     }
     return 'granted';
   }
@@ -277,7 +279,7 @@ export class TxnSeals implements HeldSeals {
 
   /** Releases all seals. The running statement, or the next one, must seal everything again. */
   #giveUp(): void {
-    this.#losses++;
+    this.losses++;
     this.#forgetAll();
     this.#unseal(0, 0, this.#step);
   }

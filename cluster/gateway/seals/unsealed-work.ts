@@ -10,7 +10,7 @@ import {
 } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RowLock } from '../../protocol/requests.ts';
-import type { SealedWork } from '../../protocol/seals.ts';
+import type { Increment, SealedWork } from '../../protocol/seals.ts';
 import type { Footprint } from '../footprint.ts';
 import { placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
@@ -41,7 +41,7 @@ export class SealedSoFar {
   readonly #tables = new Map<number, number>();
   readonly #planned = new Map<number, number>();
   #bumped: Map<number, number> | undefined;
-  #incremented: Set<Key> | undefined;
+  #incremented: Set<Increment> | undefined;
 
   /** Returns the parts in key order. `withClaims` is false for a commit, which validates its reads itself. */
   partsOf(
@@ -94,7 +94,7 @@ export class SealedSoFar {
 
   #addDeferred({ deferred }: SealedFootprint, parts: Parts): void {
     for (const { key, increment } of deferred.list) {
-      if (this.#incremented?.has(key) === true) continue;
+      if (increment !== undefined && this.#incremented?.has(increment) === true) continue;
       const { work } = parts.at(key);
       if (increment === undefined) work.keys = appended(work.keys, key);
       else work.increments = appended(work.increments, increment);
@@ -130,7 +130,7 @@ export class SealedSoFar {
       for (const { tableId, version } of work.planned) this.#planned.set(tableId, version);
       for (const { tableId, version } of work.fenceWrites)
         (this.#bumped ??= new Map()).set(tableId, version);
-      for (const { key } of work.increments) (this.#incremented ??= new Set()).add(key);
+      for (const increment of work.increments) (this.#incremented ??= new Set()).add(increment);
     }
   }
 

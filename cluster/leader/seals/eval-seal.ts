@@ -14,8 +14,8 @@ import { type Key, type Span, existenceCheckOf, pointSpan } from '../../../base/
 import { type Steps, run, wait } from '../../../base/steps.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { RangeReply, SealedReply } from '../../protocol/replies.ts';
-import type { LockGrant, SealRequest } from '../../protocol/requests.ts';
-import type { SealedWork } from '../../protocol/seals.ts';
+import type { LockGrant, SealRequest, Write } from '../../protocol/requests.ts';
+import { NO_INTENTS, type SealedWork } from '../../protocol/seals.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { unsettledReads } from '../commit/filtered-reads.ts';
 import type { LeaderState } from '../leader-state.ts';
@@ -100,7 +100,22 @@ class SealJob {
   }
 
   #reply(outcome: SealedReply['outcome'], changedKey?: Key): SealedReply {
-    return { kind: 'sealed', outcome, changedKey, grant: this.#grant, hasWaited: this.#hasWaited };
+    const [grant, hasWaited] = [this.#grant, this.#hasWaited];
+    const hasCounters =
+      outcome === 'granted' && !this.#request.isCommit && this.#work.increments.length > 0;
+    const counters = hasCounters ? this.#counters() : NO_INTENTS.writes;
+    return { kind: 'sealed', outcome, changedKey, grant, hasWaited, counters };
+  }
+
+  #counters(): Write[] {
+    return this.#work.increments.flatMap(({ key, before }) =>
+      [
+        this.#replica.host.mvcc.newest(key)?.value,
+        ...(this.#leader.pending.valuesOf(key)?.slice(-1) ?? [undefined]),
+      ]
+        .filter((value) => value === undefined || Buffer.compare(value, before) !== 0)
+        .map((value) => ({ key, value: value ?? null })),
+    );
   }
 
   *#lock(): Steps<RangeReply | undefined> {

@@ -93,6 +93,7 @@ export class SealTable {
     const holder = this.#holders.get(seal.txnId) ?? new SealHolder(seal.txnId, this.memory);
     this.#holders.set(seal.txnId, holder);
     holder.add(seal);
+    for (const { key } of seal.work.increments) holder.upgrading?.delete(key);
     this.#mayHaveIncrements ||= seal.work.increments.length > 0;
     return holder;
   }

@@ -34,7 +34,10 @@ const PEEKED_MAX = 8;
 
 export function isSealing({ block, settings }: SessionWith<'block' | 'settings'>): boolean {
   if (block?.isExplicit !== true || isBroken('TXN-63')) return false;
-  return settings.config.chosenIsolation !== 'serializable';
+  // A later change of the session's default is for its later blocks.
+  if (block.isFresh || block.usesSeals === undefined)
+    block.usesSeals = settings.config.chosenIsolation !== 'serializable';
+  return block.usesSeals;
 }
 
 /** What follows a statement in the client's input. */
@@ -112,7 +115,7 @@ export class StatementSeal {
     const { txn, drawOrder } = block;
     // These become writes at the commit.
     const willWrite =
-      this.#ctx.notifications.count > 0 || block.name !== undefined || block.catalog.hasChanged;
+      this.#ctx.notifications.hasNotify || block.name !== undefined || block.catalog.hasChanged;
     if (txn.hasWrites || willWrite) {
       const releasing = txn.releaseSpareLocks();
       if (isPromise(releasing)) yield* wait(releasing);

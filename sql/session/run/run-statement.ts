@@ -240,7 +240,9 @@ export class StatementLifecycle {
     const ctx = this.#ctx;
     const traits = job.parsed ? statementKind(job.parsed.statement.kind) : QUERY_TRAITS;
     const statement = this.#begin(job, traits);
-    const timer = this.#timeout.start(job);
+    // As in PostgreSQL, no timeout ends a COMMIT. Its client might overlook the error (TXN-63).
+    const isTimed = !traits.endsBlock || ctx.block?.isSealed !== true;
+    const timer = this.#timeout.start(job, isTimed);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
       const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;

@@ -17,10 +17,10 @@ export class StatementTimeout {
   }
 
   /** Starts an attempt. The caller must cancel the timer when the attempt ends. */
-  start(job: object): SessionTimer | undefined {
+  start(job: object, isTimed: boolean): SessionTimer | undefined {
     const { statementTimeoutMs } = this.#ctx.settings.parsed;
     this.#deadlineMs = undefined;
-    if (statementTimeoutMs === 0) return undefined;
+    if (statementTimeoutMs === 0 || !isTimed) return undefined;
     const delayMs = this.#remainingMs?.get(job) ?? statementTimeoutMs;
     this.#remainingMs?.delete(job);
     this.#deadlineMs = this.#ctx.shared.env.clock.monotonicMs() + delayMs;

@@ -158,6 +158,10 @@ export class Notifications implements Listener, NotificationHooks {
     return this.#actions.length;
   }
 
+  get hasNotify(): boolean {
+    return this.#actions.length > 0 && this.#actions.some(({ kind }) => kind === 'notify');
+  }
+
   undoSince(count: number): void {
     if (this.#actions.length <= count) return;
     this.#takeActions(count);

@@ -99,6 +99,8 @@ export class TransactionBlock {
   hasOpenedChange = false;
   /** True once it has asked its transaction to reserve all reads, as a rerun or an only run (TXN-43). */
   reservesAll = false;
+  /** False if the block has asked for SERIALIZABLE. Its first query decides that. */
+  usesSeals: boolean | undefined;
   /** True if its last statement has ended with a seal (TXN-63). */
   isSealed = false;
   /** Locks taken with LOCK TABLE. */

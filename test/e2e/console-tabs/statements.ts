@@ -10,7 +10,9 @@ export function testStatementsTab(shared: () => SharedConsole): void {
     onTestFinished(() => client.close());
     onTestFinished(() => other.close());
     await client.query('CREATE TABLE tallies (n int); SET read_reservations = off');
-    await client.query('BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM tallies; INSERT INTO tallies VALUES (1)');
+    await client.query(
+      'BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM tallies; INSERT INTO tallies VALUES (1)',
+    );
     await other.query('INSERT INTO tallies VALUES (2)');
     await expect(client.query('COMMIT')).rejects.toThrow('could not serialize');
     await tab.go('Statements');
