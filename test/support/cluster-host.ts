@@ -42,7 +42,6 @@ const UNSEALED_SCRIPTS = [
   'coord-outcomes.txt',
   'ctid.txt',
   'deferrable-keys.txt',
-  'draw-order.txt',
   'event-triggers.txt',
   'exclusion.txt',
   'failed-statements.txt',
