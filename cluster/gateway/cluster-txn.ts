@@ -66,9 +66,9 @@ import type { TxnState } from './txn-lifecycle.ts';
 import { wholeRows } from '../../base/kv/whole-rows.ts';
 import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 import { threshold } from '../../base/thresholds.ts';
-import { type AssumedLocks, TxnSeals } from './seals/txn-seals.ts';
+import { TxnSeals } from './seals/txn-seals.ts';
 import { placesOfKeys } from './reservations/places.ts';
-import type { SealPart } from './seals/unsealed-work.ts';
+import type { AssumedLocks, SealPart } from './seals/unsealed-work.ts';
 import { type Steps, run, wait } from '../../base/steps.ts';
 
 /** A transaction with this many locks is a bulk load, and no longer waits for each key after a savepoint. */

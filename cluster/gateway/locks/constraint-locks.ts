@@ -31,7 +31,7 @@ import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { Values } from '../reads/known-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import type { AssumedLocks } from '../seals/txn-seals.ts';
+import type { AssumedLocks } from '../seals/unsealed-work.ts';
 
 type Txn = TxnContext<'shortcuts' | 'router' | 'contention'> & {
   readonly snapshot: SnapshotView;

@@ -42,7 +42,7 @@ import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
 import type { FenceUnlock, Unlocked } from './unlock.ts';
 import { unlock } from './unlock.ts';
-import type { LockCensus } from './lock-census.ts';
+import type { HeldSeals, LockCensus } from './lock-census.ts';
 import type { LocalReplicas } from '../reads/local-replicas.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { SendOptions } from '../routing/range-sender.ts';
@@ -93,13 +93,6 @@ const NO_RANGES: number[] = [];
 const NO_TABLES: readonly number[] = [];
 const NO_DOWNGRADES: readonly Downgrade[] = [];
 const NO_LOCKS: ReadonlyMap<Key, LockStrength> = new Map();
-
-/** What the deadlock detector needs of a transaction's seals (TXN-63). */
-export interface HeldSeals {
-  readonly isCommitting: boolean;
-  /** Releases the seals, because they are part of a cycle of waits. */
-  leaveCycle(): void;
-}
 
 export class Grants {
   readonly txnId: TxnId;

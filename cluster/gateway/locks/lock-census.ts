@@ -17,7 +17,6 @@ import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import type { HeldSeals } from './grants.ts';
 
 /** The maximum number of transactions in one census message. The rest are checked once these have ended. */
 const TXNS_MAX = threshold('lock-census.TXNS_MAX', 1000, 1);
@@ -27,6 +26,13 @@ interface CensusPorts {
   readonly router: RangeRouter;
   readonly transport: Transport;
   readonly sender: RangeSender;
+}
+
+/** What the deadlock detector needs of a transaction's seals (TXN-63). */
+export interface HeldSeals {
+  readonly isCommitting: boolean;
+  /** Releases the seals, because they are part of a cycle of waits. */
+  leaveCycle(): void;
 }
 
 /** What the census needs of `Grants`. */

@@ -35,7 +35,7 @@ import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { LockRequests } from './lock-client.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import type { AssumedLocks } from '../seals/txn-seals.ts';
+import type { AssumedLocks } from '../seals/unsealed-work.ts';
 
 export type OptimisticTxn = TxnContext<
   'self' | 'env' | 'shortcuts' | 'router' | 'replicas' | 'contention'

@@ -2,7 +2,8 @@
  * Groups keys and spans by range, and follows splits and merges. The router's descriptors may be stale. A leader then
  * replies `moved`, which updates them, and only the items of that request are grouped and sent again.
  *
- * A commit does not use `byRange`, because a prepare must not be sent twice (TXN-11). It starts a new attempt instead.
+ * A commit does not use `byRange`, because a prepare must not be sent twice (TXN-11). It starts a new attempt instead,
+ * and a seal takes a new step.
  */
 import { must } from '../../../base/assert.ts';
 import type { Env } from '../../../base/env/env.ts';
@@ -28,6 +29,10 @@ const LOOKUP_PAUSE_MS = 10;
 export const PARALLEL_RANGES_MAX = threshold('by-range.PARALLEL_RANGES_MAX', 32, 1);
 
 export const MOVED_TOO_OFTEN = 'ranges were split, merged or moved too often during the request';
+
+export function requireFewMoves(moves: number): void {
+  if (moves > MOVES_MAX) throw new KvError('unavailable', MOVED_TOO_OFTEN);
+}
 
 /** Calls `add` for each range that the item touches, with the part of the item that lies there. */
 export type Place<Item> = (
@@ -93,7 +98,7 @@ export function byRange<Item>(
   width = 1,
   moves = 0,
 ): MaybePromise<void> {
-  if (moves > MOVES_MAX) throw new KvError('unavailable', MOVED_TOO_OFTEN);
+  requireFewMoves(moves);
   const groups = groupByRange(router, items, place);
   const run = ({ range, items: here }: RangeGroup<Item>): MaybePromise<void> =>
     thenMaybe(visit(range, here), (isDone) =>

@@ -16,24 +16,15 @@ import { appended } from '../../../base/short-list.ts';
 import type { Key } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
-import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
-import type { LockGrant, RowLock } from '../../protocol/requests.ts';
-import type { HeldSeals } from '../locks/grants.ts';
+import type { RowLock } from '../../protocol/requests.ts';
+import type { HeldSeals } from '../locks/lock-census.ts';
 import { LockClient, type LockOwner, lockRefusal } from '../locks/lock-client.ts';
 import type { TableLocks } from '../locks/table-locks.ts';
 import { type Change, type RevalidatingTxn, tryPredicateReads } from '../reads/revalidation.ts';
-import { MOVED_TOO_OFTEN, PARALLEL_RANGES_MAX } from '../routing/by-range.ts';
+import { PARALLEL_RANGES_MAX, requireFewMoves } from '../routing/by-range.ts';
 import type { TxnContext } from '../txn.ts';
-import { type SealPart, type SealedFootprint, SealedSoFar } from './unsealed-work.ts';
-
-/** The row locks or the constraint locks that statements have assumed to be free (TXN-34). */
-export interface AssumedLocks {
-  readonly unconfirmed: readonly RowLock[];
-  noteGranted(locks: readonly RowLock[], grant: LockGrant, range: RangeDescriptor): void;
-  /** Waits for the locks in the order of their statements. */
-  takeAll(): Promise<unknown>;
-}
+import { type AssumedLocks, type SealPart, type SealedFootprint, SealedSoFar } from './unsealed-work.ts';
 
 type Txn = TxnContext<'env' | 'router'> &
   LockOwner &
@@ -54,8 +45,6 @@ interface Batch {
   readonly writeCount: number;
 }
 
-/** How often a seal is sent again because ranges have moved. */
-const MOVES_MAX = 200;
 const NO_LOCKS: readonly RowLock[] = [];
 
 export class TxnSeals implements HeldSeals {
@@ -87,7 +76,7 @@ export class TxnSeals implements HeldSeals {
   *seal(): Steps<Change | undefined> {
     const txn = this.#txn;
     const { footprint, services } = txn;
-    for (let moves = 0; ;) {
+    for (let regroupings = 0; ;) {
       if (footprint.deferred.mayFail) yield* wait(footprint.deferred.flush('any'));
       this.#followReplacements();
       const losses = this.losses;
@@ -98,8 +87,7 @@ export class TxnSeals implements HeldSeals {
         this.#noteSuccess(step, parts);
         if (!footprint.deferred.mayFail) return undefined;
       }
-      if (outcome === 'moved' && ++moves > MOVES_MAX)
-        throw new KvError('unavailable', MOVED_TOO_OFTEN);
+      if (outcome === 'moved') requireFewMoves(++regroupings);
       if (typeof outcome === 'object' && !(yield* wait(tryPredicateReads(txn, outcome.key))))
         return outcome;
     }
@@ -108,12 +96,13 @@ export class TxnSeals implements HeldSeals {
   /** Waits until no seal of another transaction stands in the way of the commit, and keeps later ones behind it. */
   *clearCommit(): Steps<void> {
     const { footprint, services } = this.#txn;
-    for (let moves = 0; moves <= MOVES_MAX; moves++) {
+    for (let regroupings = 0; ;) {
       const losses = this.losses;
       const parts = new SealedSoFar().partsOf(footprint, services.router, NO_LOCKS, false);
-      if ((yield* this.#send(parts, true)) === 'granted' && losses === this.losses) return;
+      const outcome = yield* this.#send(parts, true);
+      if (outcome === 'granted' && losses === this.losses) return;
+      if (outcome === 'moved') requireFewMoves(++regroupings);
     }
-    throw new KvError('unavailable', MOVED_TOO_OFTEN);
   }
 
   #assumedLocks(): readonly RowLock[] {

@@ -9,12 +9,20 @@ import {
   spansOverlap,
 } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { RowLock } from '../../protocol/requests.ts';
+import type { LockGrant, RowLock } from '../../protocol/requests.ts';
 import type { Increment, SealedWork } from '../../protocol/seals.ts';
 import type { Footprint } from '../footprint.ts';
 import { placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import { VALUE_BYTES_MAX } from './write-log.ts';
+
+/** The row locks or the constraint locks that statements have assumed to be free (TXN-34). */
+export interface AssumedLocks {
+  readonly unconfirmed: readonly RowLock[];
+  noteGranted(locks: readonly RowLock[], grant: LockGrant, range: RangeDescriptor): void;
+  /** Waits for the locks in the order of their statements. */
+  takeAll(): Promise<unknown>;
+}
 
 export type SealedFootprint = Pick<Footprint, 'reads' | 'writes' | 'fences' | 'deferred'>;
 
