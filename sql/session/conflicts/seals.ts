@@ -78,10 +78,10 @@ export class StatementSeal {
     ctx: SessionState,
     statement: BlockStatement,
     traits: StatementTraits,
+    isQuery: boolean,
     portal: Portal | undefined,
   ) {
     const isResumed = portal?.rows !== undefined || portal?.isDone === true;
-    const isQuery = traits.dataStatement === 'query';
     this.#ctx = ctx;
     this.#statement = statement;
     // A query seldom makes the block's first write. If it does, a replay is the only remedy.

@@ -370,7 +370,11 @@ export class StatementLifecycle {
         : successorInMessage(this.#message.jobs, this.#message.next);
     statement.precedesCommit = successor === 'COMMIT';
     statement.willSeal = successor === 'nothing';
-    return statement.willSeal ? new StatementSeal(ctx, statement, traits, job.portal) : undefined;
+    if (!statement.willSeal) return undefined;
+    // A statement that was not parsed has the traits of a query.
+    const isQuery =
+      job.parsed === undefined ? job.ready.known.plan.isReadOnly : traits.dataStatement === 'query';
+    return new StatementSeal(ctx, statement, traits, isQuery, job.portal);
   }
 
   /** Ends a statement that has succeeded in `block`, and commits the block if it ends here. */

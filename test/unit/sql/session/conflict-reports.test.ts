@@ -58,7 +58,7 @@ async function conflictOf(
 
 describe('a 40001', () => {
   it.each([
-    ['at COMMIT', WRITE_AND_COMMIT],
+    ['at the first write', WRITE_AND_COMMIT],
     ['in mid-block', ['SELECT * FROM items WHERE n > 0 FOR UPDATE', BUMP]],
   ])('names the row and its reader %s', async (_when, after) => {
     const read = 'SELECT n FROM items WHERE id = 1';
@@ -119,7 +119,7 @@ describe('a 40001', () => {
   });
 
   it('names the table in a block that has changed the schema', async () => {
-    const error = await conflictOf(['CREATE TABLE fresh ()', 'SELECT sum(n) FROM items'], BUMP);
+    const error = await conflictOf(['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', 'CREATE TABLE fresh ()', 'SELECT sum(n) FROM items'], BUMP);
     expect(error.table).toBe('items');
   });
 
