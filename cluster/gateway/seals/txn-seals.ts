@@ -24,7 +24,12 @@ import type { TableLocks } from '../locks/table-locks.ts';
 import { type Change, type RevalidatingTxn, tryPredicateReads } from '../reads/revalidation.ts';
 import { PARALLEL_RANGES_MAX, requireFewMoves } from '../routing/by-range.ts';
 import type { TxnContext } from '../txn.ts';
-import { type AssumedLocks, type SealPart, type SealedFootprint, SealedSoFar } from './unsealed-work.ts';
+import {
+  type AssumedLocks,
+  type SealPart,
+  type SealedFootprint,
+  SealedSoFar,
+} from './unsealed-work.ts';
 
 type Txn = TxnContext<'env' | 'router'> &
   LockOwner &

@@ -121,7 +121,7 @@ it('split tables have two ranges with different leaders', () =>
     expect((await sql('SHOW RANGES FROM TABLE filled')).map(([, start]) => start)).toContain('(6)');
   }));
 
-it('a transfer on 24 busy nodes takes at most ten socket writes, and one lock request for each row', async () => {
+it('a transfer on 24 busy nodes takes at most ten socket writes beside its seals, and one lock request for each row', async () => {
   // Counted CPU time makes the result independent of this machine.
   const timerOf = (machines: Machines) => new CostModel(machines);
   const data = must(DATA_SETS[0]);
@@ -131,6 +131,7 @@ it('a transfer on 24 busy nodes takes at most ten socket writes, and one lock re
   const sample = must([...result.samples.values()][0]);
   const countOf = (name: string) => perTransaction(sample, (node) => node.counters[name]);
   expect(result.violations).toEqual([]);
-  expect(countOf('socketWrites')).toBeLessThanOrEqual(10);
+  // Each of its two seals needs a request and a reply, which mostly share their writes with other frames.
+  expect(countOf('socketWrites')).toBeLessThanOrEqual(10 + 2.5);
   expect(countOf('rangeLocksLocal') + countOf('rangeLocksRemote')).toBeCloseTo(2, 1);
 });

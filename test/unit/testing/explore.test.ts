@@ -104,10 +104,11 @@ describe('strict serializability', () => {
       undecided: [],
     });
     expect(ends).toEqual(ends.toReversed());
-    // Reservations would run the two clients in turn, and leave nothing for validation to catch.
+    // Reservations or seals would run the two clients in turn, and leave nothing for validation to catch.
     const unreserved = async (db: Queryable): Promise<void> => {
       await setup(db);
       await db.query('ALTER ROLE ALL SET read_reservations = off');
+      await db.query('ALTER ROLE ALL SET default_transaction_isolation = serializable');
     };
     const error = await withBroken('TXN-7', () => found({ ...crosswise, setup: unreserved }, CALM));
     expect(error.kind).toBe('serializability');

@@ -119,7 +119,14 @@ describe('a 40001', () => {
   });
 
   it('names the table in a block that has changed the schema', async () => {
-    const error = await conflictOf(['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', 'CREATE TABLE fresh ()', 'SELECT sum(n) FROM items'], BUMP);
+    const error = await conflictOf(
+      [
+        'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE',
+        'CREATE TABLE fresh ()',
+        'SELECT sum(n) FROM items',
+      ],
+      BUMP,
+    );
     expect(error.table).toBe('items');
   });
 
