@@ -20,17 +20,21 @@ import { ROOT } from '../support/project-root.ts';
 import { commitOfRelease } from '../support/released-program.ts';
 
 const SAFE_DEFAULTS =
-  'a majority confirms each read (READ-1), and each statement checks its rights (ACCESS-1)';
+  'writing statements are sealed (TXN-63), a majority confirms each read (READ-1), and each statement checks its rights (ACCESS-1)';
 /** The accepted rises over the last release, such as `'order calls': { percent: 5, reason: '…' }`. */
 const ALLOWANCES: Readonly<Record<string, Allowance>> = {
-  'pgbench-N calls': { percent: 5.5, reason: SAFE_DEFAULTS },
-  'pgbench-N functions': { percent: 5, reason: SAFE_DEFAULTS },
-  'pgbench-N bytes': { percent: 7.5, reason: SAFE_DEFAULTS },
-  'tpcb-split functions': { percent: 15, reason: SAFE_DEFAULTS },
-  'comment calls': { percent: 5.5, reason: SAFE_DEFAULTS },
-  'comment functions': { percent: 4.5, reason: SAFE_DEFAULTS },
-  'comment bytes': { percent: 7.7, reason: SAFE_DEFAULTS },
-  'order bytes': { percent: 5, reason: SAFE_DEFAULTS },
+  'pgbench-N calls': { percent: 40.5, reason: SAFE_DEFAULTS },
+  'pgbench-N functions': { percent: 15.7, reason: SAFE_DEFAULTS },
+  'pgbench-N bytes': { percent: 83.6, reason: SAFE_DEFAULTS },
+  'tpcb-split calls': { percent: 33.8, reason: SAFE_DEFAULTS },
+  'tpcb-split functions': { percent: 25.6, reason: SAFE_DEFAULTS },
+  'tpcb-split bytes': { percent: 77.8, reason: SAFE_DEFAULTS },
+  'comment calls': { percent: 22.4, reason: SAFE_DEFAULTS },
+  'comment functions': { percent: 12.0, reason: SAFE_DEFAULTS },
+  'comment bytes': { percent: 48.1, reason: SAFE_DEFAULTS },
+  'order calls': { percent: 18.8, reason: SAFE_DEFAULTS },
+  'order functions': { percent: 11.2, reason: SAFE_DEFAULTS },
+  'order bytes': { percent: 53.7, reason: SAFE_DEFAULTS },
 };
 
 const RECORD = path.join(ROOT, 'test/e2e/cost.json');
