@@ -125,7 +125,8 @@ export class DeferredPrograms implements Assumptions {
   /** Tests an increment against a value that its leader has. This node's replica may have been behind. */
   checkIncrement({ key, value }: Write): void {
     const deferred = this.#list.find((each) => each.key === key);
-    if (deferred !== undefined && (value && deferred.program.tryIncrement(value)) == null)
+    if (deferred === undefined) return;
+    if (value === null || deferred.program.tryIncrement(value) === undefined)
       deferred.increment = undefined;
   }
 

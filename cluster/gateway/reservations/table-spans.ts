@@ -97,7 +97,8 @@ export class TableSpans {
 /** The places overlap, and are in the order of their starts. They all get the window of the first hot one. */
 function spanOf(places: readonly KnownPlace[]): KnownSpan {
   const window = places.find((each) => each.window !== undefined)?.window;
-  let { start, end } = must(places[0]);
+  const { start } = must(places[0]);
+  let { end } = must(places[0]);
   for (const place of places) {
     place.window = window;
     if (place.end > end) end = place.end;

@@ -138,7 +138,10 @@ class SealJob {
       const refusal = this.#refusal();
       if (refusal !== undefined) return refusal;
       const startWait = this.#reservationWait() ?? this.#lockWait() ?? this.#sealWait();
-      if (startWait === undefined) return this.#grantSeal();
+      if (startWait === undefined) {
+        this.#grantSeal();
+        return undefined;
+      }
       this.#endTurn();
       if (!this.#request.mayWait) return this.#reply('busy');
       if (clock.monotonicMs() >= this.#deadlineMs) return TIMED_OUT;
@@ -242,7 +245,7 @@ class SealJob {
     yield* wait(queueWait(leader, this.#request, 'seal wait', woken, { blockers, deadlineMs }));
   }
 
-  #grantSeal(): undefined {
+  #grantSeal(): void {
     const { txnId, step, isCommit } = this.#request;
     const holder = this.#leader.seals.grant({ txnId, step, isCommit, work: this.#work });
     for (const read of this.#judgedRows) holder.claimRow(read);

@@ -153,11 +153,11 @@ export class StatementSeal {
       throw conflict;
     if (!isSnapshotMoved(error)) {
       // A replay discards the results itself.
-      if (isStaleSnapshot(error)) throw error;
+      if (isStaleSnapshot(error)) throw conflict;
       // Otherwise ROLLBACK TO would have to seal the reads for which this statement has waited in vain.
       if (isUnsent) sink.discardResults();
       block.txn.forgetReads(point.mark);
-      throw error;
+      throw conflict;
     }
     if (!this.#renews) this.#statement.horizon ??= horizonOf(block.txn);
     try {

@@ -25,7 +25,6 @@ export const strapi: Application = {
   ],
   npmFlags: ['--legacy-peer-deps'],
   isStrict: true,
-  mode: 'serial',
   drive,
 };
 
