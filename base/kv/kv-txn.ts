@@ -667,6 +667,8 @@ export interface SessionTxn extends KvTxn {
   seal(willWrite: boolean): MaybePromise<void>;
   /** Tells the transaction that COMMIT directly follows its last seal. From then on, it wins every cycle of waits. */
   noteCommit(): void;
+  /** True once the transaction has sent a seal. */
+  readonly hasSeals: boolean;
   /** Call this when a statement has ended and the transaction continues. */
   releaseSpareLocks(): MaybePromise<void>;
   /** Whether a statement would have waited, or seen a newer row, if its lock had not been optimistic (TXN-34). */

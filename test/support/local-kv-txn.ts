@@ -393,6 +393,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
     // Its commit validates, as in a block that asks for SERIALIZABLE.
   }
 
+  readonly hasSeals = false;
+
   noteCommit(): void {
     // It has no seals.
   }

@@ -241,7 +241,7 @@ export class StatementLifecycle {
     const traits = job.parsed ? statementKind(job.parsed.statement.kind) : QUERY_TRAITS;
     const statement = this.#begin(job, traits);
     // As in PostgreSQL, no timeout ends a COMMIT. Its client might overlook the error (TXN-63).
-    const isTimed = !traits.endsBlock || ctx.block?.isSealed !== true;
+    const isTimed = !traits.endsBlock || ctx.block?.isSealed !== true || !ctx.block.txn.hasSeals;
     const timer = this.#timeout.start(job, isTimed);
     if (traits.isTracked) beginTracking(ctx, job);
     try {

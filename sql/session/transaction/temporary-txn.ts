@@ -310,6 +310,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.seal(willWrite);
   }
 
+  get hasSeals(): boolean {
+    return this.#txn.hasSeals;
+  }
+
   noteCommit(): void {
     this.#txn.noteCommit();
   }
