@@ -35,7 +35,7 @@ export const APPLICATIONS: readonly Application[] = [
  * connections are spread over `nodes`.
  */
 export async function driveApplication(
-  { name, drive, isStrict = false }: Application,
+  { name, drive, mode, isStrict = false }: Application,
   { serverUrl, nodes, ...runs }: Runs & { serverUrl: string; nodes: readonly Address[] },
 ): Promise<boolean> {
   const database = `clients_${name}`;
@@ -49,6 +49,7 @@ export async function driveApplication(
     await query(serverUrl, `CREATE ROLE ${database} LOGIN CREATEDB PASSWORD '${login.password}'`);
   }
   await query(serverUrl, `CREATE DATABASE ${database} ${isStrict ? `OWNER ${database}` : ''}`);
+  if (mode !== undefined) await setMode(serverUrl, database, mode);
   const harness = new Harness(runs, isStrict);
   try {
     await harness.connect(login.href, nodes);
@@ -61,6 +62,18 @@ export async function driveApplication(
   }
   await printConflicts(url.href);
   return harness.isPassed;
+}
+
+/** Does nothing on PostgreSQL, which has no concurrency modes. */
+async function setMode(serverUrl: string, database: string, mode: string): Promise<void> {
+  const [setting] = await query(
+    serverUrl,
+    "SELECT current_setting('concurrency_mode', true) AS mode",
+  );
+  if (setting?.mode === null) return;
+  const statement = `ALTER DATABASE ${database} SET concurrency_mode = ${pg.escapeLiteral(mode)}`;
+  await query(serverUrl, statement);
+  console.log(`  ${statement}`);
 }
 
 /** Prints every `40001`, including those of background jobs and those that the application handled. */

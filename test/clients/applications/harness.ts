@@ -32,6 +32,8 @@ export interface Application extends Requirements {
    * failure, even if the application hides or retries it.
    */
   readonly isStrict?: boolean;
+  /** The `concurrency_mode` of its database, if it is not the default. */
+  readonly mode?: string | undefined;
   /** Migrates the schema, starts the application, runs its operations and checks its data. */
   readonly drive: (harness: Harness) => Promise<void>;
 }
