@@ -5,7 +5,7 @@
  *
  * `--applications` drives complete applications with concurrent users instead, `--count` times per operation. With
  * `--only TEXT`, an operation whose title lacks that text runs once per client, to create what later ones need. Each
- * database has the `concurrency_mode` that the guide recommends for its application, unless `--mode` names another.
+ * database has the default `concurrency_mode`, unless `--mode` names another.
  *
  * `--suites` runs the test suites of Python libraries on PostgreSQL and on Quorate, and compares the outcomes. With
  * `--failed`, only the tests that differed in the previous run are repeated.
@@ -178,7 +178,7 @@ try {
       `${application.name} ${(await installedVersion(application, application.packages[0] ?? '')) ?? ''}`,
     );
     const isPassed = await driveApplication(
-      { ...application, mode: options.mode ?? application.mode },
+      { ...application, mode: options.mode },
       {
         serverUrl: url,
         nodes,
