@@ -67,8 +67,7 @@ import { wholeRows } from '../../base/kv/whole-rows.ts';
 import { SAFE_DEFAULTS_VERSION } from '../../base/version.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { TxnSeals } from './seals/txn-seals.ts';
-import { placesOfKeys } from './reservations/places.ts';
-import type { AssumedLocks, SealPart } from './seals/unsealed-work.ts';
+import type { AssumedLocks } from './seals/unsealed-work.ts';
 import { type Steps, run, wait } from '../../base/steps.ts';
 
 /** A transaction with this many locks is a bulk load, and no longer waits for each key after a savepoint. */
@@ -344,9 +343,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.#seals !== undefined) this.#seals.isCommitting = true;
   }
 
-  noteSealCycle(waiting: SealPart | undefined): void {
-    const keys = waiting?.work.writes.map(({ key }) => key) ?? [];
-    this.#reservations?.noteLostCycle(placesOfKeys(keys));
+  noteSealCycle(): void {
+    this.#reservations?.noteLostCycle();
   }
 
   /** Waits until the commit may ignore the seals of other transactions. */

@@ -162,6 +162,20 @@ describe('a statement', () => {
     expect(await stage.sql(1, 'TABLE log')).toBe('1');
   });
 
+  it.each([
+    ['the same results', 'SELECT id FROM t WHERE id = 2', 'INSERT 0 1; SELECT 1 2', 'COMMIT'],
+    ['other results', read(1), '40001', 'ROLLBACK'],
+  ])('that ends a message is replayed with it, and gives %s', async (_, last, result, commit) => {
+    const stage = await start();
+    const block = await stage.connect(2, 'BEGIN', read(2));
+    await stage.sql(3, increment(1));
+    expect(await block.run(`INSERT INTO log ${read(1)}; ${last}`)).toBe(result);
+    expect(await block.run('COMMIT')).toBe(commit);
+    expect(await stage.sql(1, 'SELECT sum(n) = 1 FROM log HAVING count(*) > 0')).toBe(
+      commit === 'COMMIT' ? 't' : '',
+    );
+  });
+
   it('sends no seal if its COMMIT has been sent too', async () => {
     const stage = await start();
     const kinds = new Set<string>();
@@ -401,6 +415,18 @@ describe('a sealed block', () => {
       'COMMIT',
       'UPDATE 1',
     ]);
+  });
+
+  it.each([
+    'SELECT pg_current_snapshot()',
+    'SELECT pg_export_snapshot()',
+    'SELECT count(*) FROM pg_class',
+  ])('commits its NOTIFY beside another one after %s', async (query) => {
+    const stage = await start();
+    await stage.connect(1, 'LISTEN news');
+    const block = await stage.connect(2, 'BEGIN', read(1), query, LOG, 'NOTIFY news');
+    await stage.sql(3, 'NOTIFY news', 'CREATE TABLE other (n int)');
+    expect(await block.run('COMMIT')).toBe('COMMIT');
   });
 
   it('does not begin with LISTEN', async () => {

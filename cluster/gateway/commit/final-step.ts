@@ -13,6 +13,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Footprint } from '../footprint.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { TxnLifecycle } from '../txn-lifecycle.ts';
 import { EmptySpan } from './empty-span.ts';
 
@@ -20,6 +21,7 @@ type Step = () => MaybePromise<void>;
 
 interface Txn {
   readonly footprint: Footprint;
+  readonly snapshot: Pick<TxnSnapshot, 'release'>;
   checkActive(): void;
 }
 
@@ -38,6 +40,8 @@ export class FinalStep {
   async run(step: Step): Promise<void> {
     const { footprint } = this.#txn;
     assert(this.#applied === undefined, 'a transaction has two final steps');
+    // The step locks the newest versions of its keys, which an old snapshot must not turn into a conflict (TXN-63).
+    this.#txn.snapshot.release();
     // No statement can be restarted. After a mark, a change to an earlier read is reported as a conflict.
     footprint.mark();
     // The step's first lock would flush them, and undoing the step must not release their row locks.

@@ -50,6 +50,7 @@ export class TxnSnapshot {
   #isClosed = false;
   /** Why the snapshot cannot advance. */
   #pinnedBy: 'historical' | 'exported' | undefined;
+  #wasExported = false;
 
   constructor(txn: Txn) {
     this.#txn = txn;
@@ -175,8 +176,16 @@ export class TxnSnapshot {
   pin(): MaybePromise<Timestamp> {
     return thenMaybe(this.read(), (ts) => {
       this.#pinnedBy = 'exported';
+      this.#wasExported = true;
       return ts;
     });
+  }
+
+  /** Call this after the last statement. No result depends on the snapshot any more, so it may advance again. */
+  release(): void {
+    this.isHeld = false;
+    this.guards = undefined;
+    if (this.#pinnedBy === 'exported') this.#pinnedBy = undefined;
   }
 
   get isPinned(): boolean {
@@ -194,7 +203,7 @@ export class TxnSnapshot {
 
   close(): void {
     this.#isClosed = true;
-    if (this.#pinnedBy !== 'exported') this.#registration?.close();
+    if (!this.#wasExported) this.#registration?.close();
     else this.#txn.services.env.scheduler.after(HANDOVER_MS, () => this.#registration?.close());
   }
 }

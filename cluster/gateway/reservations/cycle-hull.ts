@@ -13,8 +13,9 @@ import { type Place, indexOfPlace } from './places.ts';
 /** The hull is computed from this many of the latest contended places. */
 const SAMPLE_SIZE = threshold('cycle-hull.SAMPLE_SIZE', 32, 4);
 /**
- * A hull begins if this share of the sample overlaps no other place in it, and ends below the second share. That share
- * estimates the chance that the next cycle is on a new row (the Good-Turing estimate).
+ * A hull begins if this share of the sample is new, and ends below the second share. A place is new if it overlaps no
+ * other one in the sample or the sample before. The sample alone would mislead: hot rows have few further cycles, so its
+ * places seldom repeat even when nearly all rows are known.
  */
 const BEGIN_SHARE = 3 / 4;
 const END_SHARE = 1 / 3;
@@ -30,17 +31,18 @@ export class CycleHull {
 
   /** `commits` counts the blocks that have used the table on the victim's node since that node's previous cycle. */
   noteCycle(places: readonly Place[], commits: number): void {
-    [this.#contended, this.#locked] = this.#sampleWith(places);
+    [this.#contended, this.#locked] = this.#historyWith(places);
     if (places.some(({ isContended }) => isContended))
       this.#excess = Math.min(2 * EXCESS_CYCLES.value, this.#excessAfter(commits));
   }
 
   /** Returns the hull that the table should have after such a cycle, or no spans. */
   spansAfter(places: readonly Place[], commits: number, hasHull: boolean): Span[] {
-    const [sample, locked] = this.#sampleWith(places);
+    const [contended, locked] = this.#historyWith(places);
+    const sample = contended.slice(-SAMPLE_SIZE.value);
     if (sample.length < SAMPLE_SIZE.value) return [];
     if (!hasHull && this.#excessAfter(commits) < EXCESS_CYCLES.value) return [];
-    const lone = sample.filter((a, i) => !sample.some((b, j) => i !== j && spansOverlap(a, b)));
+    const lone = sample.filter((a) => !contended.some((b) => a !== b && spansOverlap(a, b)));
     if (lone.length < sample.length * (hasHull ? END_SHARE : BEGIN_SHARE)) return [];
     // The locked rows narrow the margins that the sample has missed.
     return Array.from(Map.groupBy(sample, indexOfPlace), ([index, own]) =>
@@ -48,11 +50,11 @@ export class CycleHull {
     );
   }
 
-  #sampleWith(places: readonly Place[]): [contended: Span[], locked: Span[]] {
+  #historyWith(places: readonly Place[]): [contended: Span[], locked: Span[]] {
     const added = (isContended: boolean): Span[] =>
       places.filter((each) => each.isContended === isContended);
     return [
-      [...this.#contended, ...added(true)].slice(-SAMPLE_SIZE.value),
+      [...this.#contended, ...added(true)].slice(-2 * SAMPLE_SIZE.value),
       [...this.#locked, ...added(false)].slice(-2 * SAMPLE_SIZE.value),
     ];
   }

@@ -570,18 +570,16 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     return read;
   }
 
-  /**
-   * Records that the block has lost a cycle while it waited for these spans. They count toward hot spans when the block
-   * ends, unless it commits after all.
-   */
-  noteLostCycle(spans: readonly Span[]): void {
-    this.#trail.noteContended(spans);
+  /** Records that the block has lost a cycle. That counts toward hot spans when it ends, unless it commits after all. */
+  noteLostCycle(): void {
     this.#isInCycle = true;
   }
 
   noteOutdatedDraws(key: Key | undefined): void {
     const tableId = key && tableIdOf(key);
-    if (typeof tableId === 'number') this.noteLostCycle([placeOfTable(tableId)]);
+    if (typeof tableId !== 'number') return;
+    this.#trail.noteContended([placeOfTable(tableId)]);
+    this.noteLostCycle();
   }
 
   #reportCycle(): void {

@@ -39,7 +39,7 @@ type Txn = TxnContext<'env' | 'router'> &
     readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
     waitCount: number;
     /** Reports that the transaction has given up its seals in a cycle. */
-    noteSealCycle(waiting: SealPart | undefined): void;
+    noteSealCycle(): void;
   };
 
 /** The seals of a step that has succeeded, and covers writes. */
@@ -68,7 +68,6 @@ export class TxnSeals implements HeldSeals {
   /** The read set and the write buffer that the seals describe. A replay replaces both. */
   #run: Pick<SealedFootprint, 'reads' | 'writes'>;
   #releasedAt = 0;
-  #waiting: SealPart | undefined;
 
   constructor(txn: Txn) {
     const { reads, writes, grants } = txn.footprint;
@@ -201,7 +200,6 @@ export class TxnSeals implements HeldSeals {
   ): MaybePromise<RangeReply> {
     const txn = this.#txn;
     const { grants } = txn.footprint;
-    this.#waiting = mayWait ? part : undefined;
     txn.checkActive();
     grants.noteSealRequest(part.range.rangeId);
     return new LockClient(txn, grants).seal(part.range, {
@@ -287,7 +285,7 @@ export class TxnSeals implements HeldSeals {
   leaveCycle(): void {
     reached('seal: given up in a cycle');
     this.#txn.services.env.counters.sealCycles++;
-    this.#txn.noteSealCycle(this.#waiting);
+    this.#txn.noteSealCycle();
     this.#giveUp();
   }
 

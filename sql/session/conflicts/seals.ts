@@ -24,8 +24,10 @@ import type { SessionState } from '../state/session-state.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
 import type { BlockMark } from '../transaction/block-marks.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import type { BlockReplayer } from './block-replayer.ts';
 import type { BlockStatement } from './block-statement.ts';
 import { horizonOf, ownsDraws } from './newer-rows.ts';
+import { INTERRUPTED } from './statement-recorder.ts';
 import { writeReaderMarkers } from './view-readers.ts';
 
 const COMMIT = /^\s*(?:commit|end)\b/i;
@@ -73,6 +75,7 @@ export class StatementSeal {
   readonly #renews: boolean;
   #point: RestartPoint | undefined;
   #mark: BlockMark | undefined;
+  #isUnsent = false;
 
   constructor(
     ctx: SessionState,
@@ -105,57 +108,64 @@ export class StatementSeal {
     this.#point = undefined;
   }
 
-  /** Returns false if the statement has been undone, and must run again. `isFirst` is true if its results can be discarded. */
-  *seal(
-    block: TransactionBlock,
-    sink: ResultSink,
-    isFirst: boolean,
-    portal: Portal | undefined,
-  ): Steps<boolean> {
-    const { txn, drawOrder } = block;
-    // These become writes at the commit.
-    const willWrite =
-      this.#ctx.notifications.hasNotify || block.name !== undefined || block.catalog.hasChanged;
-    if (txn.hasWrites || willWrite) {
-      const releasing = txn.releaseSpareLocks();
-      if (isPromise(releasing)) yield* wait(releasing);
-      if (block.readViewIds !== undefined) yield* writeReaderMarkers(block, block.readViewIds);
-      if (drawOrder.mayBeOutdated(txn)) yield* drawOrder.check(block);
-    }
+  /** Returns whether the statement's results can be taken back. `isFirst` is true if its message has no other results. */
+  canUndo(sink: ResultSink, isFirst: boolean): boolean {
+    const { response } = this.#ctx.recorder;
+    this.#isUnsent = isFirst && !sink.hasSentResults() && response?.hasParameter !== true;
+    return this.#isUnsent || response?.isEmpty === true;
+  }
+
+  /** Seals a statement that can be undone. Returns false if it has been undone, and must run again. */
+  *seal(block: TransactionBlock, sink: ResultSink, portal: Portal | undefined): Steps<boolean> {
+    const willWrite = this.#willWrite(block);
+    if (block.txn.hasWrites || willWrite) yield* prepareSeal(block);
     try {
-      const sealing = txn.seal(willWrite);
+      const sealing = block.txn.seal(willWrite);
       if (isPromise(sealing)) yield* wait(sealing);
-      return true;
     } catch (error) {
-      yield* this.#restartOrThrow(block, error, sink, isFirst);
+      yield* this.#restartOrThrow(block, error, sink);
       portal?.restart();
       return false;
     }
+    block.isSealed = true;
+    return true;
   }
 
-  *#restartOrThrow(
-    block: TransactionBlock,
-    error: unknown,
-    sink: ResultSink,
-    isFirst: boolean,
-  ): Steps<void> {
+  /** Seals a statement whose results stand. It must be in the block's log, so that a replay compares them too. */
+  *sealLogged(block: TransactionBlock, replayer: BlockReplayer): Steps<void> {
+    while (!block.isSealed) {
+      try {
+        const willWrite = this.#willWrite(block);
+        if (block.txn.hasWrites || willWrite) yield* prepareSeal(block);
+        yield* wait(block.txn.seal(willWrite));
+        block.isSealed = true;
+      } catch (error) {
+        const conflict = conflictOf(error);
+        if (!replayer.accepts(conflict, undefined)) {
+          block.log?.refuse(INTERRUPTED);
+          throw conflict;
+        }
+        yield* replayer.replay(conflict, 'statement');
+      }
+    }
+  }
+
+  /** These become writes at the commit. */
+  #willWrite({ name, catalog }: TransactionBlock): boolean {
+    return this.#ctx.notifications.hasNotify || name !== undefined || catalog.hasChanged;
+  }
+
+  *#restartOrThrow(block: TransactionBlock, error: unknown, sink: ResultSink): Steps<void> {
     const ctx = this.#ctx;
     const point = this.#point;
     const { response } = ctx.recorder;
-    const isUnsent = isFirst && !sink.hasSentResults() && response?.hasParameter !== true;
-    const conflict =
-      isSnapshotMoved(error) && error.cause instanceof ReadConflict ? error.cause : error;
-    if (
-      point === undefined ||
-      !(error instanceof KvError) ||
-      !(isUnsent || response?.isEmpty === true)
-    )
-      throw conflict;
+    const conflict = conflictOf(error);
+    if (point === undefined || !(error instanceof KvError)) throw conflict;
     if (!isSnapshotMoved(error)) {
       // A replay discards the results itself.
       if (isStaleSnapshot(error)) throw conflict;
       // Otherwise ROLLBACK TO would have to seal the reads for which this statement has waited in vain.
-      if (isUnsent) sink.discardResults();
+      if (this.#isUnsent) sink.discardResults();
       block.txn.forgetReads(point.mark);
       throw conflict;
     }
@@ -173,4 +183,17 @@ export class StatementSeal {
     ctx.recorder.stop();
     if (response?.isEmpty !== true) sink.discardResults();
   }
+}
+
+/** Does the work that could otherwise meet a conflict during the commit. */
+function* prepareSeal(block: TransactionBlock): Steps<void> {
+  const { txn, drawOrder } = block;
+  const releasing = txn.releaseSpareLocks();
+  if (isPromise(releasing)) yield* wait(releasing);
+  if (block.readViewIds !== undefined) yield* writeReaderMarkers(block, block.readViewIds);
+  if (drawOrder.mayBeOutdated(txn)) yield* drawOrder.check(block);
+}
+
+function conflictOf(error: unknown): unknown {
+  return isSnapshotMoved(error) && error.cause instanceof ReadConflict ? error.cause : error;
 }

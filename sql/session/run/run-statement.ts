@@ -240,7 +240,7 @@ export class StatementLifecycle {
     const ctx = this.#ctx;
     const traits = job.parsed ? statementKind(job.parsed.statement.kind) : QUERY_TRAITS;
     const statement = this.#begin(job, traits);
-    // As in PostgreSQL, no timeout ends a COMMIT. Its client might overlook the error (TXN-63).
+    // The COMMIT of a block with seals has no timeout, because its client might overlook the error (TXN-63).
     const isTimed = !traits.endsBlock || ctx.block?.isSealed !== true || !ctx.block.txn.hasSeals;
     const timer = this.#timeout.start(job, isTimed);
     if (traits.isTracked) beginTracking(ctx, job);
@@ -254,7 +254,7 @@ export class StatementLifecycle {
         : undefined;
       if (steps !== undefined) yield* steps;
       const source = this.#joinBlock(statement, traits, job, mode);
-      const seal =
+      let seal =
         isSealing(ctx) || job.parsed?.statement.kind === 'begin'
           ? this.#planSeal(statement, traits, job)
           : undefined;
@@ -300,11 +300,12 @@ export class StatementLifecycle {
           }
           const confirming = ctx.rights.confirm();
           if (confirming !== undefined) yield* wait(confirming);
-          if (seal !== undefined && ctx.block !== undefined && isSealing(ctx)) {
-            const { isFirstOfMessage } = this.replayer;
-            if (!(yield* seal.seal(ctx.block, mode.sink, isFirstOfMessage, job.portal))) continue;
-            ctx.block.isSealed = true;
-          }
+          if (seal !== undefined && !isSealing(ctx)) seal = undefined;
+          if (
+            seal?.canUndo(mode.sink, this.replayer.isFirstOfMessage) === true &&
+            !(yield* seal.seal(must(ctx.block), mode.sink, job.portal))
+          )
+            continue;
           if (source !== undefined) ctx.recorder.finish(source, tag);
           break;
         } catch (error) {
@@ -312,6 +313,8 @@ export class StatementLifecycle {
           yield* this.#replayOrThrow(job, source, yield* confirmedError(ctx, error));
         }
       }
+      if (seal !== undefined && ctx.block?.isSealed === false)
+        yield* seal.sealLogged(ctx.block, this.replayer);
       if (this.lookAhead.window !== undefined) {
         const advancing = this.lookAhead.advance();
         if (advancing !== undefined) yield* wait(advancing);

@@ -219,6 +219,14 @@ describe('a hull', () => {
     expect(pair.hot(9000)).toEqual([9000]);
   });
 
+  it('is not for a few dozen rows most of which have had cycles before', () => {
+    const pair = new Pair();
+    const popular = (i: number) => row(100 * ((i * 7) % 40));
+    for (let i = 0; i < 32; i += 2) pair.fail([popular(i % 20), popular((i % 20) + 1)]);
+    for (let i = 0; i < 32; i += 2) pair.fail([popular(i), popular(i + 1)]);
+    expect(pair.hot(700, 1050, 2050)).toEqual([700]);
+  });
+
   it('is not for rare cycles', () => {
     const pair = new Pair();
     failScattered(pair, () => {
