@@ -267,6 +267,22 @@ describe('an idle block', () => {
     expect(await stage.sql(1, 'SELECT count(*) FROM log')).toBe('0');
   });
 
+  it.each([
+    ['in its COMMIT', [LOG, read(1)], ['BEGIN', read(2), increment(1)], 'COMMIT'],
+    ['for a row lock', [increment(1)], ['BEGIN', read(2), LOG], increment(1)],
+  ])('fails the waiters of a block that waits for it %s', async (_, idle, block, last) => {
+    const stage = await start();
+    const middle = await stage.connect(2, ...block);
+    await stage.connect(3, 'BEGIN', ...idle);
+    const sinceMs = stage.world.nowMs;
+    const waiting = await send(stage, middle, last);
+    expect(await (await stage.connect(1)).run(increment(2))).toBe('55P03');
+    expect([Math.floor((stage.world.nowMs - sinceMs) / 1000), waiting.isWaiting]).toEqual([
+      5,
+      true,
+    ]);
+  });
+
   it('follows the settings of both sessions', async () => {
     const stage = await start();
     await stage.connect(2, "SET idle_blocker_session_timeout = '8s'", 'BEGIN', read(1), LOG);
@@ -427,6 +443,34 @@ describe('a sealed block', () => {
     const block = await stage.connect(2, 'BEGIN', read(1), query, LOG, 'NOTIFY news');
     await stage.sql(3, 'NOTIFY news', 'CREATE TABLE other (n int)');
     expect(await block.run('COMMIT')).toBe('COMMIT');
+  });
+
+  it('protects the rows that its cursor WITH HOLD has not returned yet', async () => {
+    const stage = await start();
+    await stage.sql(1, `INSERT INTO t SELECT g, 0, '' FROM generate_series(1000, 6000) g`);
+    const declare = 'DECLARE c CURSOR WITH HOLD FOR SELECT n FROM t ORDER BY id';
+    for (const block of [
+      [LOG, declare],
+      [declare, LOG],
+    ])
+      expect(await beside(stage, ['BEGIN', ...block], increment(6000))).toEqual([
+        'waits',
+        'COMMIT',
+        'UPDATE 1',
+      ]);
+  });
+
+  it('commits whatever it has drawn and scanned, if it has no writes left', async () => {
+    const stage = await start();
+    await stage.sql(1, 'CREATE TABLE ledger (id serial PRIMARY KEY)');
+    const entry = 'INSERT INTO ledger DEFAULT VALUES RETURNING id';
+    const block = await stage.connect(2, 'BEGIN', 'SAVEPOINT s', entry, 'ROLLBACK TO s');
+    await stage.sql(3, entry, increment(1));
+    await block.run(`${read(1)} FOR UPDATE`);
+    expect([await block.run('SELECT max(id) FROM ledger'), await block.run('COMMIT')]).toEqual([
+      '2',
+      'COMMIT',
+    ]);
   });
 
   it('does not begin with LISTEN', async () => {

@@ -1,5 +1,5 @@
 /**
- * Finds the sessions that hold a turn or reservations while they wait for an idle session (TXN-45).
+ * Finds the sessions that hold a turn, reservations or seals while they wait for an idle session (TXN-45).
  *
  * The waits-for graph gives the transactions that such a session waits for, directly or indirectly. One message to each
  * of their gateways asks how long they have been waiting for their clients. A gateway that does not answer counts as
@@ -32,7 +32,7 @@ export class IdleBlockers {
 
   /** Updates the idle times of this gateway's waiters. Resolves to whether one of them has given something up. */
   async check(reports: readonly WaitReport[]): Promise<boolean> {
-    const waiters = this.#waiters.withIdleListeners();
+    const waiters = this.#waiters.withIdleLimits();
     if (waiters.length === 0 || isBroken('TXN-45')) return false;
     const graph = graphOf(reports);
     const ids = waiters.map(({ txnId }) => txnId);

@@ -170,10 +170,14 @@ export class LockWaiters {
     return waiters.find(({ holders }) => holders?.includes(holder)) ?? waiters[0];
   }
 
-  /** Returns the blocked waiters whose sessions have something to give up when they are idle. */
-  withIdleListeners(): Waiter[] {
+  /** Returns the blocked waiters whose idle times matter, because they have a turn, reservations or seals. */
+  withIdleLimits(): Waiter[] {
+    const longSinceMs = this.#clock.monotonicMs() - CHECK_AGAIN_MS;
     return [...this.#waiters.values()].filter(
-      ({ holders, group }) => holders !== undefined && (group?.idleness?.listeners.size ?? 0) > 0,
+      ({ txnId, holders, group, sinceMs }) =>
+        holders !== undefined &&
+        ((group?.idleness?.listeners.size ?? 0) > 0 ||
+          (sinceMs <= longSinceMs && this.#census.sealsOf(txnId) !== undefined)),
     );
   }
 

@@ -22,10 +22,10 @@ export class IdleHolders {
     transport.register(MESSAGES.sealWaits, (waits) => waits.flatMap((wait) => this.#onWait(wait)));
   }
 
-  /** A session that ends here is not reported, so that its waiters go on. */
+  /** A holder that waits for an idle session is idle too, but is not ended. One that ends here is not reported. */
   #onWait({ holder, waiter }: SealWait): SealHolderState[] {
     const group = this.#census.groupOf(holder);
-    const idleMs = group?.idleness?.clientMs ?? 0;
+    const idleMs = group?.idleness?.ms ?? 0;
     if (group === undefined || idleMs === 0 || group.endIdleBlocker?.(waiter) === true) return [];
     return [{ txnId: holder, processId: group.processId ?? 0, idleMs }];
   }

@@ -42,6 +42,13 @@ export function isSealing({ block, settings }: SessionWith<'block' | 'settings'>
   return block.usesSeals;
 }
 
+export function commitAddsWrites(
+  { notifications }: SessionWith<'notifications'>,
+  { name, catalog }: TransactionBlock,
+): boolean {
+  return notifications.hasNotify || name !== undefined || catalog.hasChanged;
+}
+
 /** What follows a statement in the client's input. */
 export type Successor = 'nothing' | 'a statement' | 'COMMIT';
 
@@ -117,8 +124,8 @@ export class StatementSeal {
 
   /** Seals a statement that can be undone. Returns false if it has been undone, and must run again. */
   *seal(block: TransactionBlock, sink: ResultSink, portal: Portal | undefined): Steps<boolean> {
-    const willWrite = this.#willWrite(block);
-    if (block.txn.hasWrites || willWrite) yield* prepareSeal(block);
+    const willWrite = commitAddsWrites(this.#ctx, block);
+    if (block.txn.hasWrites || willWrite) yield* this.#prepare(block);
     try {
       const sealing = block.txn.seal(willWrite);
       if (isPromise(sealing)) yield* wait(sealing);
@@ -135,8 +142,8 @@ export class StatementSeal {
   *sealLogged(block: TransactionBlock, replayer: BlockReplayer): Steps<void> {
     while (!block.isSealed) {
       try {
-        const willWrite = this.#willWrite(block);
-        if (block.txn.hasWrites || willWrite) yield* prepareSeal(block);
+        const willWrite = commitAddsWrites(this.#ctx, block);
+        if (block.txn.hasWrites || willWrite) yield* this.#prepare(block);
         yield* wait(block.txn.seal(willWrite));
         block.isSealed = true;
       } catch (error) {
@@ -150,9 +157,19 @@ export class StatementSeal {
     }
   }
 
-  /** These become writes at the commit. */
-  #willWrite({ name, catalog }: TransactionBlock): boolean {
-    return this.#ctx.notifications.hasNotify || name !== undefined || catalog.hasChanged;
+  /** Does the work that could otherwise meet a conflict during the commit. */
+  *#prepare(block: TransactionBlock): Steps<void> {
+    const { txn, drawOrder } = block;
+    const { portals } = this.#ctx;
+    if (portals.hasUnreadHeld) {
+      // A restart would forget these reads, although the cursors keep their rows.
+      this.#point = undefined;
+      yield* portals.finishHeld();
+    }
+    const releasing = txn.releaseSpareLocks();
+    if (isPromise(releasing)) yield* wait(releasing);
+    if (block.readViewIds !== undefined) yield* writeReaderMarkers(block, block.readViewIds);
+    if (drawOrder.mayBeOutdated(txn)) yield* drawOrder.check(block);
   }
 
   *#restartOrThrow(block: TransactionBlock, error: unknown, sink: ResultSink): Steps<void> {
@@ -183,15 +200,6 @@ export class StatementSeal {
     ctx.recorder.stop();
     if (response?.isEmpty !== true) sink.discardResults();
   }
-}
-
-/** Does the work that could otherwise meet a conflict during the commit. */
-function* prepareSeal(block: TransactionBlock): Steps<void> {
-  const { txn, drawOrder } = block;
-  const releasing = txn.releaseSpareLocks();
-  if (isPromise(releasing)) yield* wait(releasing);
-  if (block.readViewIds !== undefined) yield* writeReaderMarkers(block, block.readViewIds);
-  if (drawOrder.mayBeOutdated(txn)) yield* drawOrder.check(block);
 }
 
 function conflictOf(error: unknown): unknown {

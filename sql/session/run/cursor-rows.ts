@@ -73,6 +73,10 @@ export class CursorRows {
     return this.#canGoBack;
   }
 
+  get isRead(): boolean {
+    return this.#isRead;
+  }
+
   get current(): Row | undefined {
     return this.#current;
   }

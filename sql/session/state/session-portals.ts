@@ -222,6 +222,10 @@ export class SessionPortals {
     return this.#numbers.size > 0;
   }
 
+  get hasUnreadHeld(): boolean {
+    return this.hasDeclared && this.#numbers.keys().some(isUnreadHeld);
+  }
+
   /** Reads the remaining rows of all WITH HOLD cursors, before their transaction commits. */
   *finishHeld(): Steps<void> {
     for (const portal of [...this.#numbers.keys()]) {
@@ -264,4 +268,8 @@ export function isOfTransaction(portal: Portal): boolean {
 
 function bytesOf({ name, prepared, parameters }: Portal): number {
   return PORTAL_BYTES + name.length + prepared.text.length + rowBytes(parameters.values);
+}
+
+function isUnreadHeld({ declared, cursor }: Portal): boolean {
+  return declared?.isHeld === true && cursor?.isRead === false;
 }

@@ -42,6 +42,7 @@ import { writeReaderMarkers } from '../conflicts/view-readers.ts';
 import { isOfTransaction } from '../state/session-portals.ts';
 import { type KvError, isAbort } from '../../../base/kv/kv-errors.ts';
 import { publishRoleChange } from './role-commit.ts';
+import { commitAddsWrites } from '../conflicts/seals.ts';
 
 type RollbackContext = Pick<
   SessionContext,
@@ -318,7 +319,9 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
       yield* checkDeferred(ctx, block, true);
     }
     if (ctx.portals.hasDeclared) yield* ctx.portals.finishHeld();
-    if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block);
+    const storesDraws = block.txn.hasWrites || commitAddsWrites(ctx, block);
+    if (storesDraws && block.drawOrder.mayBeOutdated(block.txn))
+      yield* block.drawOrder.check(block);
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
     if (block.readViewIds !== undefined) yield* writeReaderMarkers(block, block.readViewIds);
