@@ -41,11 +41,20 @@ export class ConflictSearch {
     for (const span of writer.spans) if (isReadIn(span, reader)) return true;
     const { intents } = writer;
     const { points } = reader;
-    for (const key of (intents.size < points.size ? intents : points).keys()) {
-      const reads = intents.has(key) ? points.get(key) : undefined;
-      if (reads === undefined || commutes(key)) continue;
+    for (const key of intents.size <= points.size ? writer.writtenKeys : reader.readKeys) {
+      const reads = points.get(key);
+      if (reads === undefined || !intents.has(key) || commutes(key)) continue;
       for (const read of reads) if (this.#affects(writer, key, read, claimRow)) return true;
     }
+    return reader.scans.length > 0 && this.#affectsScan(writer, reader, commutes, claimRow);
+  }
+
+  #affectsScan(
+    writer: SealSet,
+    reader: SealSet,
+    commutes: (key: Key) => boolean,
+    claimRow: ClaimRow,
+  ): boolean {
     return reader.scans.some((scan) =>
       writer.someKeyIn(
         scan.start,

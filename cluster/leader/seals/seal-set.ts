@@ -19,7 +19,9 @@ export class SealSet {
   fenceWrites: NewFence[] = [];
   /** How the transaction depends on the schema of each table. */
   readonly tables = new Map<number, 'columns' | 'whole rows' | 'version'>();
-  #sortedKeys: Key[] = [];
+  /** The keys of `points` and of `intents`. */
+  readKeys: Key[] = [];
+  writtenKeys: Key[] = [];
   #isSorted = true;
 
   constructor(work?: SealedWork) {
@@ -48,22 +50,26 @@ export class SealSet {
   }
 
   addRead(read: FilteredRead): void {
-    if (isPoint(read) || isExistenceCheck(read))
-      this.points.set(read.start, appended(this.points.get(read.start) ?? [], read));
-    else this.scans = appended(this.scans, read);
+    if (!isPoint(read) && !isExistenceCheck(read)) {
+      this.scans = appended(this.scans, read);
+      return;
+    }
+    const earlier = this.points.get(read.start);
+    this.points.set(read.start, appended(earlier ?? [], read));
+    if (earlier === undefined) this.readKeys = appended(this.readKeys, read.start);
   }
 
   #addIntent(key: Key, value: IntentValue): void {
     const earlier = this.intents.get(key);
     this.intents.set(key, appended(earlier ?? [], value));
     if (earlier !== undefined) return;
-    this.#isSorted &&= key > (this.#sortedKeys.at(-1) ?? '');
-    this.#sortedKeys = appended(this.#sortedKeys, key);
+    this.#isSorted &&= key > (this.writtenKeys.at(-1) ?? '');
+    this.writtenKeys = appended(this.writtenKeys, key);
   }
 
   /** Returns whether `test` accepts a written key from `start` on and below `end`. */
   someKeyIn(start: Key, end: Key, test: (key: Key) => boolean): boolean {
-    const keys = this.#sortedKeys;
+    const keys = this.writtenKeys;
     if (!this.#isSorted) keys.sort();
     this.#isSorted = true;
     let low = 0;
