@@ -51,9 +51,12 @@ export type IsolationLevel = 'read committed' | 'serializable';
 export interface Outcome {
   readonly succeeded: number;
   readonly failed: number;
-  /** The number of failed operations for each SQLSTATE. */
+  /** The number of failed operations for each SQLSTATE. An error of COMMIT has the suffix `AT_COMMIT`. */
   readonly errors: Readonly<Record<string, number>>;
 }
+
+export const AT_COMMIT = ' at COMMIT';
+const commitErrors = new WeakSet<object>();
 
 const SCHEMA = 'bench_no_retry';
 export const USE_SCHEMA = `SET search_path = ${SCHEMA}`;
@@ -115,7 +118,8 @@ export class PatternRun {
           const state = sqlStateOf(error);
           if (state === undefined) throw error;
           outcome.failed++;
-          outcome.errors[state] = (outcome.errors[state] ?? 0) + 1;
+          const name = commitErrors.has(error as object) ? state + AT_COMMIT : state;
+          outcome.errors[name] = (outcome.errors[name] ?? 0) + 1;
           await sql('ROLLBACK');
         }
       }
@@ -146,6 +150,11 @@ export function inBlock(body: Pattern['operation']): Pattern['operation'] {
   return async (sql, call) => {
     await sql('BEGIN');
     await body(sql, call);
-    await sql('COMMIT');
+    try {
+      await sql('COMMIT');
+    } catch (error) {
+      commitErrors.add(error as object);
+      throw error;
+    }
   };
 }

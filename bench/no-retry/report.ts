@@ -1,7 +1,7 @@
 /** Formats the measurements of one pattern, and compares them with the benchmark targets. */
 import { aligned, formatErrors } from '../table.ts';
 import type { BystanderRates } from './bystanders.ts';
-import type { IsolationLevel, Outcome, Pattern } from './pattern.ts';
+import { AT_COMMIT, type IsolationLevel, type Outcome, type Pattern } from './pattern.ts';
 
 /** The highest acceptable shares of failed operations, before and after the cluster has seen the pattern. */
 const COLD_FAILURE_TARGET = 0.1;
@@ -40,7 +40,8 @@ export function formatPattern({ pattern, quorate, postgres }: PatternResult): st
   const rows = quorate.flatMap((ours, i) => {
     const failureTarget =
       pattern.failureTarget ?? (ours.isCold ? COLD_FAILURE_TARGET : WARM_FAILURE_TARGET);
-    const isMet = failedShareOf(ours) <= failureTarget;
+    const hasFailedCommit = Object.keys(ours.errors).some((name) => name.endsWith(AT_COMMIT));
+    const isMet = failedShareOf(ours) <= failureTarget && !hasFailedCommit;
     const target = verdict(`failed <= ${100 * failureTarget}%`, isMet);
     const others = [...postgres].flatMap(([level, phases]) => {
       const theirs = phases[i];

@@ -1,7 +1,7 @@
 /** Runs each pattern of `npm run bench -- no-retry` for a few operations, and checks the report's verdicts. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Sql, Value } from '../../../bench/driver/database.ts';
-import { PatternRun } from '../../../bench/no-retry/pattern.ts';
+import { AT_COMMIT, PatternRun, inBlock } from '../../../bench/no-retry/pattern.ts';
 import { Bystanders } from '../../../bench/no-retry/bystanders.ts';
 import { PATTERNS } from '../../../bench/no-retry/no-retry-command.ts';
 import { MECHANISM_PATTERNS } from '../../../bench/no-retry/mechanism-patterns.ts';
@@ -37,7 +37,30 @@ describe('the patterns', () => {
     expect(succeeded + failed).toBe(7);
     expect(succeeded).toBeGreaterThan(0);
     expect(Object.keys(errors).filter((state) => !state.startsWith('40'))).toEqual([]);
+    expect(Object.keys(errors).filter((state) => state.endsWith(AT_COMMIT))).toEqual([]);
     expect(await run.isInvariantTrue()).toBe(true);
+  });
+
+  it('counts the errors of COMMIT separately, and they miss the target', async () => {
+    const pattern = {
+      name: 'duplicate',
+      setup: 'CREATE TABLE t (n int UNIQUE INITIALLY DEFERRED)',
+      operation: inBlock((sql) => sql('INSERT INTO t VALUES (1), (1)')),
+      invariant: 'SELECT true',
+    };
+    const run = new PatternRun(pattern, must(clients[0]));
+    await run.load();
+    const outcome = await run.run(clients, 1);
+    expect(outcome.errors).toEqual({ '23505 at COMMIT': 1 });
+    const phase = {
+      ...outcome,
+      succeeded: 999,
+      isCold: true,
+      clients: 1,
+      seconds: 1,
+      isInvariantTrue: true,
+    };
+    expect(formatPattern({ pattern, quorate: [phase], postgres: new Map() })).toContain('MISSED');
   });
 
   it('notices a lost update', async () => {
