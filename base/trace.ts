@@ -36,6 +36,8 @@ interface TraceMemory {
 }
 
 export class Trace {
+  /** Counts the requests that have ended without a reply, and so without their leader's report. */
+  unansweredCount = 0;
   readonly clock: { monotonicMs(): number };
   readonly events: TraceEvent[] = [];
   droppedCount = 0;

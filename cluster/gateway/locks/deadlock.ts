@@ -130,10 +130,13 @@ export class DeadlockDetector {
     this.#sweepLater();
     if ((txn.group?.idleness?.listeners.size ?? 0) > 0) this.#checkEarly();
     const waiter = this.#waiters.add(txn, descriptor, end, key);
+    const trace = request?.meter?.trace;
+    const unansweredCount = trace?.unansweredCount;
     return () => {
       this.#waiters.remove(waiter);
-      const trace = request?.meter?.trace;
-      if (trace !== undefined && request?.isCancelled === true) traceInterrupted(trace, waiter);
+      if (trace === undefined) return;
+      if (request?.isCancelled === true) traceInterrupted(trace, waiter, 'canceled');
+      else if (trace.unansweredCount !== unansweredCount) traceInterrupted(trace, waiter, 'no reply');
     };
   }
 
@@ -300,9 +303,10 @@ export class DeadlockDetector {
   }
 }
 
-/** TXN-46: a leader reports a wait with its reply, which an interrupted request does not get. */
-function traceInterrupted(trace: Trace, waiter: Waiter): void {
-  const { cycleHolders, holders = cycleHolders, isForReservation, isForTurn, harm } = waiter;
+/** TXN-46: a leader reports a wait with its reply, which a request does not get if it is canceled or its leader changes. */
+function traceInterrupted(trace: Trace, waiter: Waiter, cause: string): void {
+  const { cycleHolders, isForReservation, isForTurn, harm } = waiter;
+  const holders = waiter.holders ?? cycleHolders ?? waiter.lastHolders;
   if (holders === undefined) return;
   const event = trace.add({
     name:
@@ -312,7 +316,7 @@ function traceInterrupted(trace: Trace, waiter: Waiter): void {
           ? 'seal wait'
           : 'reservation wait',
     startMs: waiter.sinceMs,
-    detail: cycleHolders === undefined ? 'canceled' : 'ended to break a cycle',
+    detail: cycleHolders === undefined ? cause : 'ended to break a cycle',
   });
   trace.finish(event);
   trace.nameBlockers(

@@ -76,6 +76,8 @@ export interface Waiter {
   reservationCycle: readonly TxnId[] | undefined;
   /** How the cycle that was last sent for confirmation ends. */
   remedy: Remedy | undefined;
+  /** The last holders that a leader has reported. They stay if the leader no longer knows the request, as after a transfer. */
+  lastHolders: readonly TxnId[] | undefined;
   /** The holders at the time when the detector ended the wait to break a cycle. */
   cycleHolders: readonly TxnId[] | undefined;
 }
@@ -131,6 +133,7 @@ export class LockWaiters {
       confirmingUntilMs: 0,
       reservationCycle: undefined,
       remedy: undefined,
+      lastHolders: undefined,
       cycleHolders: undefined,
     };
     this.#waiters.set(waiter.number, waiter);
@@ -224,6 +227,7 @@ export class LockWaiters {
       const ofLock = waiter.end && ofLocks.get(waiter.txnId);
       const wait = ofLock ?? ofReservations.get(waiter.txnId);
       waiter.holders = wait?.holders;
+      waiter.lastHolders = wait?.holders ?? waiter.lastHolders;
       waiter.harm = waiter.isForTurn ? TURN_HARM : wait?.harm;
       waiter.isForReservation = waiter.isForTurn || ofLock === undefined;
     }

@@ -21,6 +21,8 @@ export interface Cycle {
 
 /** The harms of the other remedies, beside those of `HARMS`. A sealed COMMIT is the last resort. */
 const UNSEAL_HARM = HARMS.indexOf('younger commits') - 0.5;
+const TURN_HARM = HARMS.indexOf('skips its turn');
+const READ_HARMS = [HARMS.indexOf('older reads'), HARMS.indexOf('younger reads')];
 const ABORT_HARM = HARMS.length;
 const COMMIT_HARM = 2 * HARMS.length;
 
@@ -106,11 +108,15 @@ function victimOf(members: readonly TxnId[], waits: readonly Wait[]): Choice {
   const choices = members.flatMap((id, at): Choice[] => {
     const { isForReservation, harm, isCommitting } = must(waits[at]);
     const extra = isCommitting ? COMMIT_HARM : 0;
+    const harmBefore = must(waits.at(at - 1)).harm;
+    // That reader has reserved all its reads, so it needs no turn. If it passed, the waiter's COMMIT could still beat it.
+    if (harm === TURN_HARM && READ_HARMS.includes(harmBefore ?? -1))
+      return [{ id, at, remedy: 'pass', harm: 0 }];
     const own: Choice =
       isForReservation && harm !== SEAL_WAIT
         ? { id, at, remedy: 'pass', harm: must(harm) }
         : { id, at, remedy: 'abort', harm: ABORT_HARM + extra };
-    if (must(waits.at(at - 1)).harm !== SEAL_WAIT) return [own];
+    if (harmBefore !== SEAL_WAIT) return [own];
     return [own, { id, at, remedy: 'unseal', harm: UNSEAL_HARM + extra }];
   });
   return choices.reduce((best, each) =>

@@ -92,7 +92,8 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   #claims: Claims | undefined;
   #statement: StatementFacts | undefined;
   #run: ProtectedRun | undefined;
-  #isBlock = false;
+  /** True once a statement of a block has ended. Until then, the node hides a failure from the client by a retry. */
+  #hasAnswered = false;
   /** True if the block is in a cycle that `#trail` has recorded. It may still commit after a replay. */
   #isInCycle = false;
   #hasReadConflict = false;
@@ -111,8 +112,8 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   }
 
   beginStatement({ facts }: TxnStatement): void {
+    this.#hasAnswered ||= this.#statement !== undefined && this.#statement !== facts;
     this.#statement = facts;
-    this.#isBlock ||= facts !== undefined;
     this.#sender?.beginStatement();
   }
 
@@ -584,7 +585,7 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
 
   #reportCycle(): void {
     // A block that idles for so long would lose a turn too, after it has delayed all others.
-    if (!this.#isBlock || this.#sender?.reports.hasTimedOut === true) return;
+    if (!this.#hasAnswered || this.#sender?.reports.hasTimedOut === true) return;
     const isExplained = this.#isInCycle || this.#wasCommitRefused || this.#hasReadConflict;
     this.#trail.endLock(!isExplained && !this.#hasLost);
     this.#turns.reportCycle(this.#trail.places(this.#tracker.reads), this.#txn.beganMs);

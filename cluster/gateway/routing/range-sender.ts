@@ -186,6 +186,7 @@ export class RangeSender {
     return thenMaybe(this.#send(to, request, options, unwrap), (result) => {
       if (result.kind === 'reply') traceReply(trace, event, result.reply, report);
       else trace.finish(event, result.kind === 'unsent' ? 'not sent' : 'no reply');
+      if (result.kind === UNKNOWN.kind) trace.unansweredCount++;
       return result;
     });
   }
