@@ -136,7 +136,8 @@ export class DeadlockDetector {
       this.#waiters.remove(waiter);
       if (trace === undefined) return;
       if (request?.isCancelled === true) traceInterrupted(trace, waiter, 'canceled');
-      else if (trace.unansweredCount !== unansweredCount) traceInterrupted(trace, waiter, 'no reply');
+      else if (trace.unansweredCount !== unansweredCount)
+        traceInterrupted(trace, waiter, 'no reply');
     };
   }
 

@@ -16,6 +16,7 @@ import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob } from '../commit/commit-job.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { refused } from '../replies.ts';
+import type { IntentValue } from '../seals/seal-set.ts';
 import { type Claim, claimedKeys } from './reservation-claims.ts';
 import { queueWait } from '../leader-waits.ts';
 
@@ -108,16 +109,31 @@ export function refuseIfReserved(
 }
 
 function refusalFor(
-  { replica, leader: { reservations }, commit: { txnId }, isAutocommit }: CommitJob,
+  {
+    replica,
+    leader: { reservations, seals },
+    commit: { txnId, passesSeals },
+    isAutocommit,
+  }: CommitJob,
   writes: readonly Write[],
   stagedSpans: readonly Span[],
 ): RefusedReply | undefined {
   // A schema fence can lie in a reserved span, but is none of its rows.
   const rows = writes.filter(({ key }) => !isFenceKey(key, replica.state.descriptor.start));
-  const unstaged = writeClaim(new Map(rows.map(({ key, value }) => [key, value])), txnId);
+  const written = new Map<Key, IntentValue>(rows.map(({ key, value }) => [key, value]));
+  // A sealed commit wins its cycles, so it must not wait for a reservation that only the spans of its parts overlap.
+  const isSealed = stagedSpans.length > 0 && passesSeals === true;
+  const sealed = isSealed ? seals.holderOf(txnId)?.set : undefined;
+  for (const [key, values] of sealed?.intents ?? []) written.set(key, values.at(-1));
+  const listed = writeClaim(written, txnId);
   for (const claim of [
-    unstaged,
-    ...stagedSpans.map((span) => ({ ...unstaged, span, keys: undefined, list: [] })),
+    listed,
+    ...(sealed?.spans ?? stagedSpans).map((span) => ({
+      ...listed,
+      span,
+      keys: undefined,
+      list: [],
+    })),
   ]) {
     const changedKey = reservations.obstacleTo(claim);
     if (changedKey !== undefined)
