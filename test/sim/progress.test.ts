@@ -8,7 +8,7 @@ import { scaledSample, scaledSeeds } from '../support/property-runs.ts';
 const CHEAP = { nodes: 3, ranges: 'one', isPooled: false } as const;
 const FAILED_BEFORE = [
   1010, 2079, 2113, 2353, 2601108863, 3083, 3092, 3218, 3251, 3293, 700047, 700305, 900086, 900240,
-  131340, 131435, 131574, 131625, 131826,
+  131340, 131435, 131574, 131625, 131826, 132004,
 ];
 
 it.each([...scaledSeeds(3), ...scaledSample(FAILED_BEFORE)])(

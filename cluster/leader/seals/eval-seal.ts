@@ -34,6 +34,9 @@ import { SealWaiter } from './seal-table.ts';
 /** A transaction may have this much in a range even if the node's memory for claims is used up. */
 const GUARANTEED_BYTES = 64 << 10;
 
+/** A provisional conflict is judged again at this interval, because the commit that causes it ends soon. */
+const PROVISIONAL_MS = 10;
+
 const CANCELLED: RangeReply = { kind: 'unavailable', reason: 'the seal was canceled' };
 const TIMED_OUT: RangeReply = { kind: 'lockRefused', reason: 'timeout' };
 
@@ -234,13 +237,15 @@ class SealJob {
     const waiter = (this.#waiter ??= new SealWaiter(txnId, set));
     this.#judgedRows.length = 0;
     const claimRow = (read: FilteredRead): boolean => this.#judgedRows.push(read) > 0;
-    const isBlocked = seals.blocksSeal(waiter, set, new ConflictSearch(this.#replica), claimRow);
-    return isBlocked ? this.#waitForSeals.bind(this, waiter) : undefined;
+    const search = new ConflictSearch(this.#replica);
+    if (!seals.blocksSeal(waiter, set, search, claimRow)) return undefined;
+    return this.#waitForSeals.bind(this, waiter, search.isProvisional ? PROVISIONAL_MS : Infinity);
   }
 
-  *#waitForSeals(waiter: SealWaiter): Steps<undefined> {
+  *#waitForSeals(waiter: SealWaiter, waitMaxMs: number): Steps<undefined> {
     const [leader, deadlineMs] = [this.#leader, this.#deadlineMs];
-    const woken = leader.seals.wait(waiter, deadlineMs, this.#cancellation);
+    const untilMs = Math.min(deadlineMs, this.#replica.host.env.clock.monotonicMs() + waitMaxMs);
+    const woken = leader.seals.wait(waiter, untilMs, this.#cancellation);
     const { blockers } = waiter;
     yield* wait(queueWait(leader, this.#request, 'seal wait', woken, { blockers, deadlineMs }));
   }

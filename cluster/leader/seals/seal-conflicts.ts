@@ -20,6 +20,8 @@ export type ClaimRow = (read: FilteredRead) => boolean;
 
 /** One search for conflicts, which must end within a synchronous step. */
 export class ConflictSearch {
+  /** True if a conflict was assumed because a commit in progress writes an unknown value. */
+  isProvisional = false;
   readonly #replica: Replica;
   readonly #budget = { stepsLeft: FILTER_STEPS_MAX.value };
   #testsLeft = TESTS_MAX.value;
@@ -88,6 +90,7 @@ export class ConflictSearch {
     const replica = this.#replica;
     return (key) => {
       const pending = replica.owns(key) ? replica.leaderState?.pending.valuesOf(key) : undefined;
+      this.isProvisional ||= pending === undefined && replica.owns(key);
       const written = writer.intents.get(key) ?? [];
       if (pending === undefined || written.includes(undefined)) return undefined;
       const applied = replica.host.mvcc.newest(key)?.value;
