@@ -208,6 +208,11 @@ export class BulkVersion implements MemVersion {
     return this.#lookUp?.(this.#writes.keyOf(this.#index), (this.ts - 1) as Timestamp);
   }
 
+  /** A key has at most one version on each of the few levels. */
+  skipToOldest(): this {
+    return this;
+  }
+
   info(): VersionInfo {
     return { ts: this.ts, attemptId: this.attemptId, value: this.value };
   }

@@ -170,6 +170,14 @@ export class VersionRows {
     return at;
   }
 
+  /** Follows the chain from `row`, and returns the newest of its `count` oldest versions above `ts`. */
+  oldestAbove(row: number, ts: Timestamp, count: number): number {
+    let found = row;
+    for (let at = row, seen = 0; at !== NO_ROW && this.tsOf(at) > ts; at = this.olderThan(at))
+      if (++seen > count) found = this.olderThan(found);
+    return found;
+  }
+
   #int(row: number, place: number): number {
     const { ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
     return ints[(row & this.#pageMask) * INTS + place] ?? 0;
@@ -184,6 +192,8 @@ export interface MemVersion extends VersionId {
   readonly value: Buffer | undefined;
   /** The next older version of the key in the same memtable. */
   readonly older: MemVersion | undefined;
+  /** Returns this or an older version, whose chain still has the `count` oldest versions above `ts`. */
+  skipToOldest(ts: Timestamp, count: number): MemVersion;
   info(): VersionInfo;
 }
 
@@ -219,6 +229,11 @@ export class RowVersion implements MemVersion {
 
   get older(): RowVersion | undefined {
     return RowVersion.at(this.#rows, this.#rows.olderThan(this.row));
+  }
+
+  skipToOldest(ts: Timestamp, count: number): RowVersion {
+    const row = this.#rows.oldestAbove(this.row, ts, count);
+    return row === this.row ? this : new RowVersion(this.#rows, row);
   }
 
   info(): VersionInfo {

@@ -71,6 +71,10 @@ function sizeOf({ key, value, old }: KeyVersion, { keepsReferences }: ChangeQuer
   return CHANGE_BYTES + key.length + bytes;
 }
 
+function changesMax({ limitBytes }: ChangeQuery): number {
+  return Math.ceil(limitBytes / CHANGE_BYTES);
+}
+
 /** Ends a page before the change at `count`, which is at least 1. */
 function cut({ changes, upTo }: ChangePage, count: number): ChangePage {
   const { key, ts } = must(changes[count]);
@@ -135,8 +139,8 @@ function oldestFirst(versions: Version[]): Version[] {
 
 /** Returns the key below which all changes were added. */
 function addFromMemory(page: PageBuilder, sources: ChangeSources, query: ChangeQuery): Key {
-  const { span, after, limitBytes, wantsOld } = query;
-  const countMax = Math.ceil(limitBytes / CHANGE_BYTES);
+  const { span, after, wantsOld } = query;
+  const countMax = changesMax(query);
   const tables = sources.tables.map((table) => {
     return { table, cursor: table.cursorOverNewer(span, after, countMax + 1) };
   });
@@ -150,6 +154,7 @@ function addFromMemory(page: PageBuilder, sources: ChangeSources, query: ChangeQ
     for (const { table, cursor } of tables) {
       const isChanged = cursor.key === key;
       let at = isChanged ? cursor.newest() : wantsOld ? table.newest(key) : undefined;
+      at = at?.skipToOldest(after, countMax + 1);
       for (; at !== undefined && at.ts > after; at = at.older) versions.push(at);
       old = newerMem(old, at);
       if (isChanged) cursor.move();
@@ -159,10 +164,16 @@ function addFromMemory(page: PageBuilder, sources: ChangeSources, query: ChangeQ
   }
 }
 
-function versionsIn(tables: readonly Memtable[], key: Key, after: Timestamp): Version[] {
+/** Returns each memtable's oldest `count` versions above `after`. */
+function versionsIn(
+  tables: readonly Memtable[],
+  key: Key,
+  after: Timestamp,
+  count: number,
+): Version[] {
   const versions: Version[] = [];
   for (const table of tables) {
-    let at: MemVersion | undefined = table.newest(key);
+    let at = table.newest(key)?.skipToOldest(after, count);
     for (; at !== undefined && at.ts > after; at = at.older) versions.push(at);
   }
   return versions;
@@ -224,7 +235,7 @@ function hasChangeOnDisk(
   after: Timestamp,
 ): boolean {
   const count = versions.length - Number((versions.at(-1)?.ts ?? after) <= after);
-  return count > 0 && count > versionsIn(tables, key, after).length;
+  return count > 0 && count > versionsIn(tables, key, after, count).length;
 }
 
 /**
@@ -242,7 +253,7 @@ async function oldestOf(
   query: ChangeQuery,
 ): Promise<Version[]> {
   const { after, upTo, limitBytes } = query;
-  const versions = versionsIn(tables, key, after);
+  const versions = versionsIn(tables, key, after, changesMax(query) + 1);
   versions.push(...tables.flatMap((table) => table.at(key, after) ?? []));
   const heads = engine.iterate(headKey(key), headKey(keyAfter(key)), { snapshot, limit: 1 });
   const [start, end] = [historyAtOrBelow(key, upTo).start, historyAtOrBelow(key, after).start];

@@ -10,6 +10,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Engine, EngineCursor, EngineSnapshot } from '../../engine/engine.ts';
 import type { Memtable } from '../memtable/memtable.ts';
+import type { MemVersion } from '../memtable/version-rows.ts';
 import {
   decodeHead,
   decodeHistoryKey,
@@ -124,6 +125,8 @@ class TableSource implements Source {
   readonly #table: Memtable;
   readonly #end: Key;
   #position: Key;
+  /** The versions of the last key that did not fit in its batch. */
+  #rest: { readonly key: Key; readonly newest: MemVersion } | undefined;
 
   constructor(table: Memtable, span: Span) {
     this.#table = table;
@@ -133,17 +136,23 @@ class TableSource implements Source {
 
   fill(): Promise<readonly VersionRecord[]> {
     const records: VersionRecord[] = [];
+    if (this.#rest !== undefined) this.#addChain(records, this.#rest.key, this.#rest.newest);
     const cursor = this.#table.cursorFrom(this.#position);
     while (records.length < ENTRIES_MAX.value) {
       const { key } = cursor;
       if (key === undefined || key >= this.#end) break;
-      for (let at = cursor.newest(); at !== undefined; at = at.older) {
-        records.push({ key, ts: at.ts, attemptId: at.attemptId, value: at.value });
-      }
+      this.#addChain(records, key, cursor.newest());
       this.#position = keyAfter(key);
       cursor.move();
     }
     return Promise.resolve(records);
+  }
+
+  #addChain(records: VersionRecord[], key: Key, newest: MemVersion | undefined): void {
+    let at = newest;
+    for (; at !== undefined && records.length < ENTRIES_MAX.value; at = at.older)
+      records.push({ key, ts: at.ts, attemptId: at.attemptId, value: at.value });
+    this.#rest = at && { key, newest: at };
   }
 }
 

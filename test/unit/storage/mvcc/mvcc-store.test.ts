@@ -2,7 +2,7 @@
  * Tests the cases of `MvccStore` that the randomized test rarely reaches: synchronous results, limits, snapshots and
  * staged parts.
  */
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { makeAttemptId, nodeId, rangeId } from '../../../../base/ids.ts';
 import type { Key, Span } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, pointSpan, prefixSpan } from '../../../../base/span.ts';
@@ -13,6 +13,7 @@ import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';
 import type { MvccOptions, VersionRecord } from '../../../../storage/mvcc/mvcc-types.ts';
 import { CrashEngine } from '../../../../src/app/sim/crash-engine.ts';
 import { ManualScheduler } from '../../../support/manual-scheduler.ts';
+import { RowVersion } from '../../../../storage/mvcc/memtable/version-rows.ts';
 
 const RANGE = rangeId(7);
 const ALL: Span = { start: KEY_MIN, end: KEY_MAX };
@@ -326,6 +327,27 @@ describe('the changes of a key', () => {
     },
   );
 });
+
+it.each([0, 1])(
+  'a page of a hot row decodes only its own versions, after %i checkpoints',
+  async (checkpoints) => {
+    put('a', 'first', 1);
+    for (let taken = 0; taken < 2 * checkpoints; taken++) await checkpoint();
+    for (let ts = 2; ts <= 5000; ts++) put('a', `v${ts}`, ts);
+    const steps = vi.spyOn(RowVersion.prototype, 'older', 'get');
+    onTestFinished(() => steps.mockRestore());
+    const [after, upTo] = [0, 5000] as [Timestamp, Timestamp];
+    const { changes } = await store.changes({
+      span: ALL,
+      after,
+      upTo,
+      wantsOld: true,
+      limitBytes: 1280,
+    });
+    expect(changes.map(({ ts }) => ts)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+    expect(steps.mock.calls.length).toBeLessThan(600);
+  },
+);
 
 describe('snapshots (RANGE-2)', () => {
   const span = prefixSpan('m' as Key);
