@@ -19,6 +19,7 @@ import type { ReplicationChannel } from './replication-channel.ts';
 import type { ClientWait, SessionEncryption } from '../activity/known-session.ts';
 import type { Notification } from '../notifications/queue-rows.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
+import type { StatementMemory } from '../exec/node-memory.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';
@@ -178,6 +179,8 @@ export interface Session {
   /** Whether the running transaction can have a conflict, and would be retried if its results are held back. */
   mayRetry?(): boolean;
   readonly scratch?: ScratchFiles | undefined;
+  /** Opens an account in the SQL budget for the connection's buffers. The caller must end it. */
+  openMemory?(): StatementMemory;
 
   /** Returns the context for decoding parameters. It is valid only for the current message. */
   reading(): ReadContext;

@@ -55,6 +55,7 @@ import { Portal } from './run/portal.ts';
 import { portalOfCall } from './run/function-call.ts';
 import { isOfTransaction } from './state/session-portals.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
+import type { StatementMemory } from '../exec/node-memory.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -144,6 +145,10 @@ export class QuorateSession implements Session {
 
   get scratch(): ScratchFiles | undefined {
     return this.#ctx.scratch;
+  }
+
+  openMemory(): StatementMemory {
+    return this.#ctx.keptMemory.forStatement();
   }
 
   reading(): ReadContext {

@@ -23,6 +23,7 @@ import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { LocalKv } from './local-kv.ts';
 import { memoryBackups } from './memory-backups.ts';
 import { ResponsiveClock } from '../../base/responsive-clock.ts';
+import type { NodeMemory } from '../../sql/exec/node-memory.ts';
 
 export interface LocalServer {
   readonly port: number;
@@ -40,6 +41,7 @@ export interface LocalServerOptions {
   /** Authentication rules, in the format of pg_hba.conf. */
   readonly rules?: string;
   readonly connectionsMax?: number;
+  readonly memory?: NodeMemory;
   /** The remote address that all clients appear to have. */
   readonly clientAddress?: string;
   readonly certificates?: ServerCertificates;
@@ -53,7 +55,7 @@ export const OS_USER = 'operator';
 
 export async function startLocalServer(options: LocalServerOptions = {}): Promise<LocalServer> {
   const { rules, connectionsMax = 50, clientAddress, certificates } = options;
-  const { clientRules, databases } = options;
+  const { clientRules, databases, memory } = options;
   const warnings: LogFields[] = [];
   const env = {
     clock: nodeClock,
@@ -75,6 +77,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
     publishers: new PublisherClient({ dialer: tcpDialer, scheduler: nodeScheduler }),
     ...(clientRules && { clientRules }),
     ...(databases && { databases }),
+    ...(memory && { memory }),
   });
   const server = new SqlServer(env, sessions, {
     listen: [{ host: '127.0.0.1', port: 0 }],

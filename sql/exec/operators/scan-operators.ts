@@ -20,6 +20,7 @@ import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
 import { BatchMeter } from '../batch-meter.ts';
+import { FetchedMemory } from '../fetched-memory.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';
 import { NOTABLE_STEPS, stepsDone } from '../../../base/work-budget.ts';
@@ -118,6 +119,9 @@ const PACKED_ENTRIES_MIN = threshold('scan-operators.PACKED_ENTRIES_MIN', 64, 1)
 const ENTRIES_AT_ONCE = threshold('scan-operators.ENTRIES_AT_ONCE', 500, 1);
 const GATHERED_BYTES_MAX = threshold('scan-operators.GATHERED_BYTES_MAX', 16 << 10, 16);
 
+/** Fewer fetched rows are not charged, because most scans have so few. */
+const CHARGED_ROWS_MIN = threshold('scan-operators.CHARGED_ROWS_MIN', 32, 1);
+
 const NO_PARTS: readonly PackedPart[] = [];
 
 export class ScanOperator implements Operator {
@@ -125,6 +129,7 @@ export class ScanOperator implements Operator {
   readonly #input: ScanInput;
   readonly #yielder: Yielder;
   readonly #meter: BatchMeter;
+  #fetched: FetchedMemory | undefined;
   #access: ScanAccess | undefined;
   #nextSpan = 0;
   #nextEntry = 0;
@@ -181,7 +186,9 @@ export class ScanOperator implements Operator {
 
   next(): Steps<Batch | undefined> {
     this.#meter.reset();
-    return this.#isAtEnd ? NO_STEPS : this.#nextBatch();
+    if (!this.#isAtEnd) return this.#nextBatch();
+    this.#fetched?.release();
+    return NO_STEPS;
   }
 
   get #isAtEnd(): boolean {
@@ -200,7 +207,8 @@ export class ScanOperator implements Operator {
       const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
-        if (rows === undefined) return undefined;
+        if (rows === undefined) break;
+        if (rows.length >= CHARGED_ROWS_MIN.value) this.#fetchedMemory()?.coverRows(rows);
         yield* this.#visitRows(rows, this.#holding(rows) ?? add, decoderOf(this.#spec));
         this.#count(rows.length);
       } else {
@@ -210,6 +218,8 @@ export class ScanOperator implements Operator {
       }
       if (batch.length > 0) return batch;
     }
+    this.#fetched?.release();
+    return undefined;
   }
 
   *visit(visit: Visit, first?: Narrow): Steps<void> {
@@ -221,7 +231,8 @@ export class ScanOperator implements Operator {
       const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
-        if (rows === undefined) return;
+        if (rows === undefined) break;
+        if (rows.length >= CHARGED_ROWS_MIN.value) this.#fetchedMemory()?.coverRows(rows);
         const decode = rows.length > 2 ? reusingDecoderOf(this.#spec) : decoderOf(this.#spec);
         yield* this.#visitRows(rows, this.#holding(rows) ?? visit, decode);
         this.#count(rows.length);
@@ -231,6 +242,7 @@ export class ScanOperator implements Operator {
         this.#count(part.to - part.from);
       }
     }
+    this.#fetched?.release();
   }
 
   /** Returns where the rows that pass go instead of the consumer, if they may need large values. */
@@ -252,6 +264,7 @@ export class ScanOperator implements Operator {
 
   close(): void {
     this.#meter.reset();
+    this.#fetched?.release();
     this.#isDone = true;
     this.#parts = NO_PARTS;
     this.#unfetched = undefined;
@@ -260,6 +273,11 @@ export class ScanOperator implements Operator {
     this.#ahead?.runahead.close();
     this.#cursor?.close();
     this.#cursor = undefined;
+  }
+
+  #fetchedMemory(): FetchedMemory | undefined {
+    const { memory } = this.#ports;
+    return memory && (this.#fetched ??= new FetchedMemory(memory));
   }
 
   #count(read: number): void {
@@ -287,6 +305,7 @@ export class ScanOperator implements Operator {
     // No parts means that the cursor is exhausted. The next span decides again whether to read packed rows.
     this.#isLong = parts !== undefined;
     this.#parts = parts ?? [];
+    if (parts !== undefined) this.#fetchedMemory()?.coverParts(parts);
     for (const { from, to } of this.#parts) this.#spanRows += to - from;
     this.#nextPart = 1;
     return this.#parts[0];

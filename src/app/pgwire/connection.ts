@@ -10,7 +10,7 @@
  *
  * Backpressure bounds the buffers in both directions. If the client does not read, result rows and its next message
  * wait. If it sends faster than it is served, its socket is paused. A client that stops reading is disconnected after a
- * timeout.
+ * timeout. Large buffers count against the SQL budget (memory/connection-memory.ts).
  *
  * A framing error closes this connection with 08P01 and affects no other. SQL, types and transactions belong to the
  * session. Listening and cancel keys belong to the server.
@@ -31,10 +31,12 @@ import { ExtendedProtocol } from './extended-protocol.ts';
 import type { FrontendMessage } from './frontend-decoder.ts';
 import { FrontendDecoder, ProtocolError } from './frontend-decoder.ts';
 import type { Admitted, LoginHost } from './login/client-login.ts';
-import { ClientLogin } from './login/client-login.ts';
+import { ClientLogin, extensionsOf } from './login/client-login.ts';
 import { parseStartupOptions } from './startup-options.ts';
 import { WireSink } from './wire-sink.ts';
 import type { RequestQueue } from './request-queue.ts';
+import { BACKLOG_STEP_BYTES, ConnectionMemory } from './memory/connection-memory.ts';
+import type { UploadQueue } from './memory/upload-queue.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /** The socket is paused when more than this much received input is waiting to be handled. */
@@ -67,6 +69,7 @@ export interface ConnectionHost {
   readonly counters: Counters;
   readonly statistics: ClientStatistics;
   readonly requests: RequestQueue;
+  readonly uploads: UploadQueue;
   readonly processId: number;
   readonly secret: Uint8Array;
   /** Schedules a call of the connection's `flush` for the end of the event-loop iteration. */
@@ -90,6 +93,7 @@ export class Connection {
   readonly #login: ClientLogin;
   #session: Session | undefined;
   #extended: ExtendedProtocol | undefined;
+  #memory: ConnectionMemory | undefined;
   /** The session's timeouts that the socket was last given. */
   #timeouts: ClientTimeouts | undefined;
   #isHandling = false;
@@ -213,6 +217,7 @@ export class Connection {
   #onDrain(): void {
     this.#writeTimer?.cancel();
     this.#writeTimer = undefined;
+    this.#memory?.releaseOutput();
     this.#sink.onDrain();
     if (!this.#isHandling) this.#resume();
   }
@@ -251,25 +256,35 @@ export class Connection {
     this.#encoder.encoding = encoding;
   }
 
-  /**
-   * Applies backpressure: pauses the socket while too much input is queued behind the current message. A single long
-   * message is always read in full.
-   */
+  #memoryOfBuffers(): ConnectionMemory | undefined {
+    if (this.#memory !== undefined || this.#isClosed) return this.#memory;
+    const memory = this.#session?.openMemory?.();
+    if (memory === undefined) return undefined;
+    const ports = { memory, uploads: this.#host.uploads, decoder: this.#decoder };
+    return (this.#memory = new ConnectionMemory({ ...ports, onRoom: () => this.#checkInput() }));
+  }
+
+  /** Applies backpressure: pauses the socket while a long message waits for memory, or too much input is queued. */
   #checkInput(): void {
+    if (this.#isClosed) return;
+    if (this.#decoder.longBytes > 0) this.#memoryOfBuffers()?.coverLongMessage();
     const isHigh =
-      this.#isBusy &&
-      !this.#isInputWanted &&
-      this.#decoder.bufferedBytes() > this.#inputBytesHigh();
+      (this.#memory?.isWaiting === true && this.#decoder.missingBytes > 0) ||
+      (this.#isBusy && !this.#isInputWanted && this.#isBacklogFull());
     if (isHigh === this.#isPaused) return;
     this.#isPaused = isHigh;
     if (isHigh) this.#socket.pause();
     else this.#socket.resume();
   }
 
-  #inputBytesHigh(): number {
-    return this.#session === undefined || this.#session.isQueued
-      ? WAITING_BYTES_HIGH.value
-      : INPUT_BYTES_HIGH.value;
+  #isBacklogFull(): boolean {
+    const bytes = this.#decoder.bufferedBytes();
+    if (this.#session === undefined || this.#session.isQueued)
+      return bytes > WAITING_BYTES_HIGH.value;
+    if (bytes > INPUT_BYTES_HIGH.value) return true;
+    return (
+      bytes >= BACKLOG_STEP_BYTES.value && this.#memoryOfBuffers()?.tryCoverBacklog(bytes) === false
+    );
   }
 
   #nextMessage(mergesCopyData?: boolean): FrontendMessage | undefined {
@@ -284,6 +299,7 @@ export class Connection {
   #ready(session: Session | undefined): void {
     if (this.#hasNotifications) this.#notify(session);
     this.#sink.ready(session?.status ?? 'I');
+    this.#memory?.releaseInput();
   }
 
   #notify(session: Session | undefined): void {
@@ -335,6 +351,9 @@ export class Connection {
       this.#flushAndClose();
       return;
     }
+    // Pipelined statements are answered without `#ready`.
+    if (this.#memory !== undefined && this.#decoder.lastType === SYNC_TYPE)
+      this.#memory.releaseInput();
     if (this.#hasNotifications) this.#notify(this.#session);
     if (this.#encoder.length > 0) this.#flushLater();
   }
@@ -464,12 +483,11 @@ export class Connection {
     encryption,
     systemUser,
   }: Admitted): Promise<void> {
-    const { minorVersion, parameters } = startup;
+    const { parameters } = startup;
     // A startup parameter overrides a setting of the same name in `options`.
     const rest = new Map([...parseStartupOptions(parameters.get('options') ?? ''), ...parameters]);
     for (const name of ['user', 'database', 'options', 'replication']) rest.delete(name);
-    const extensions = [...parameters.keys()].filter((name) => name.startsWith('_pq_.'));
-    for (const name of extensions) rest.delete(name);
+    for (const name of extensionsOf(startup)) rest.delete(name);
     if (!this.#host.onAdmitted(isSuperuser)) return;
     const session = await this.#host.sessions.open({
       user,
@@ -509,7 +527,6 @@ export class Connection {
       report: (error) => this.#report(error),
       isClosed: () => this.#isClosed,
     });
-    if (minorVersion > 0 || extensions.length > 0) this.#encoder.negotiateVersion(extensions);
     this.#encoder.authenticationOk();
     for (const [name, value] of session.reportedParameters()) {
       if (name === 'client_encoding') this.#useEncoding(value);
@@ -586,6 +603,7 @@ export class Connection {
     this.#session?.noteClientWait();
     const { scheduler, log } = this.#host.login.env;
     const waiting = this.#socket.bufferedBytes();
+    this.#memoryOfBuffers()?.coverOutput(waiting);
     const forEachMs = this.#session?.timeouts.takeMs || WRITE_TIMEOUT_MS;
     const takeMs = Math.min(
       forEachMs * Math.ceil(waiting / WRITE_TIMEOUT_UNIT_BYTES),
@@ -609,6 +627,7 @@ export class Connection {
     this.#lostTimer?.cancel();
     this.#host.requests.remove(this.#onTurn);
     this.#sink.onClose();
+    this.#memory?.close();
     if (this.#session === undefined) this.#login.onDisconnected();
     this.#session?.close();
     this.#host.onClosed();

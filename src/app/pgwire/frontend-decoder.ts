@@ -129,7 +129,9 @@ export class FrontendDecoder {
    * A long message for which the node has too little memory. Its bytes are discarded as they arrive, and then `next`
    * throws.
    */
-  #refused: { readonly type: number; readonly bytes: number } | undefined;
+  #refused: { readonly type: number; readonly error: SqlError } | undefined;
+  /** Counts the long messages that have begun. */
+  longCount = 0;
   /** Type byte of the last message consumed, even if it could not be decoded. */
   lastType = 0;
   /** True if `next` has consumed the last byte received. False does not imply that a complete message has arrived. */
@@ -154,7 +156,8 @@ export class FrontendDecoder {
     const beyond = this.#partsBytes - this.#partsWanted;
     // A complete message needs twice its size: it is copied into one buffer, and then decoded into strings.
     const needed = beyond < 0 ? chunk.length : 2 * this.#partsWanted;
-    if (this.#refused === undefined && !heapHasRoomFor(needed)) this.#refuse();
+    if (this.#refused === undefined && !heapHasRoomFor(needed))
+      this.refuseLong(allocationFailure(this.#partsWanted));
     if (this.#refused === undefined) this.#parts.push(chunk);
     if (beyond < 0) return;
     this.#buffer =
@@ -167,9 +170,28 @@ export class FrontendDecoder {
     this.#partsWanted = 0;
   }
 
-  #refuse(): void {
-    this.#refused = { type: this.#parts[0]?.[0] ?? 0, bytes: this.#partsWanted };
+  /** The size of the unfinished long message, or 0 if there is none or it has been refused. */
+  get longBytes(): number {
+    return this.#refused === undefined ? this.#partsWanted : 0;
+  }
+
+  /** The bytes of a long message that have yet to arrive. */
+  get missingBytes(): number {
+    return this.#partsWanted - this.#partsBytes;
+  }
+
+  /** Discards the unfinished long message, if there is one. `next` throws `error` in its place. */
+  refuseLong(error: SqlError): void {
+    if (this.longBytes === 0) return;
+    this.#refused = { type: this.#parts[0]?.[0] ?? 0, error };
     this.#parts = [];
+  }
+
+  /** Copies the unconsumed input, so that an idle connection does not keep the buffer of a long message alive. */
+  dropConsumed(): void {
+    this.#buffer = Buffer.from(this.#buffer.subarray(this.#offset));
+    this.#offset = 0;
+    this.#reader.moveTo(this.#buffer, 0, 0, this.encoding);
   }
 
   /** Returns the number of bytes received but not yet consumed as messages. */
@@ -230,10 +252,10 @@ export class FrontendDecoder {
     const available = this.#buffer.length - this.#offset;
     if (this.#partsWanted > 0) return undefined;
     if (this.#refused !== undefined) {
-      const { type, bytes } = this.#refused;
+      const { type, error } = this.#refused;
       this.#refused = undefined;
       this.lastType = type;
-      throw allocationFailure(bytes);
+      throw error;
     }
     if (available < 5) return undefined;
     const length = this.#buffer.readUInt32BE(this.#offset + 1);
@@ -376,7 +398,8 @@ export class FrontendDecoder {
     this.#parts = [rest];
     this.#partsBytes = rest.length;
     this.#partsWanted = length;
-    if (!heapHasRoomFor(2 * length)) this.#refuse();
+    this.longCount++;
+    if (!heapHasRoomFor(2 * length)) this.refuseLong(allocationFailure(length));
     this.#buffer = Buffer.alloc(0);
     this.#reader.moveTo(this.#buffer, 0, 0, this.encoding);
     this.#offset = 0;

@@ -22,6 +22,7 @@ import { BUILT_IN_RULES } from './login/built-in-rules.ts';
 import { LoginThrottle } from './login/login-throttle.ts';
 import { nodeOfProcess, processIdOf } from '../../../base/process-ids.ts';
 import { RequestQueue } from './request-queue.ts';
+import { UploadQueue } from './memory/upload-queue.ts';
 
 export interface SqlServerOptions {
   /** Must contain at least one address. */
@@ -72,6 +73,7 @@ export class SqlServer {
   readonly login: LoginHost;
   readonly statistics: ClientStatistics;
   readonly #requests: RequestQueue;
+  readonly #uploads: UploadQueue;
   readonly #cancels: CancelForwarder | undefined;
   readonly #listeners: Listener[] = [];
   #isClosing = false;
@@ -85,6 +87,7 @@ export class SqlServer {
     this.#rules = options.rules ?? BUILT_IN_RULES;
     this.statistics = new ClientStatistics(env);
     this.#requests = new RequestQueue(env);
+    this.#uploads = new UploadQueue(env);
     this.#cancels =
       options.peers && new CancelForwarder(options.peers, (id, key) => this.#cancel(id, key));
     this.login = {
@@ -196,6 +199,7 @@ export class SqlServer {
       counters: this.#env.counters,
       statistics: this.statistics,
       requests: this.#requests,
+      uploads: this.#uploads,
       processId,
       secret,
       flushLater: this.#flushLater,

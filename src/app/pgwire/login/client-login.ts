@@ -79,6 +79,11 @@ export interface LoginPorts {
 
 export type Startup = Extract<StartupMessage, { kind: 'startup' }>;
 
+/** Returns the protocol extensions that the client has asked for. None is supported. */
+export function extensionsOf({ parameters }: Startup): string[] {
+  return [...parameters.keys()].filter((name) => name.startsWith('_pq_.'));
+}
+
 export interface Admitted {
   readonly startup: Startup;
   readonly user: string;
@@ -225,8 +230,10 @@ export class ClientLogin {
   }
 
   async #identify(startup: Startup): Promise<void> {
-    const { host, socket } = this.#ports;
-    const { parameters } = startup;
+    const { host, socket, encoder } = this.#ports;
+    const { minorVersion, parameters } = startup;
+    const extensions = extensionsOf(startup);
+    if (minorVersion > 0 || extensions.length > 0) encoder.negotiateVersion(extensions);
     this.#disconnectReason = undefined;
     const user = parameters.get('user') ?? '';
     this.#user = user;
@@ -280,7 +287,7 @@ export class ClientLogin {
     this.#sasl = { admitted, applicant: account, exchange: undefined, isFirst: true };
     this.#disconnectReason = KNOWS_NO_PASSWORD;
     const canBind = encryption?.binding !== undefined;
-    this.#ports.encoder.sasl(10, canBind ? [BOUND_MECHANISM, MECHANISM] : [MECHANISM]);
+    encoder.sasl(10, canBind ? [BOUND_MECHANISM, MECHANISM] : [MECHANISM]);
     return undefined;
   }
 

@@ -34,6 +34,17 @@ async function whoIs({ port }: LocalServer, { database = 'db', ...login }: Login
   }
 }
 
+it('negotiates the version of the protocol before it asks for a password', async () => {
+  const server = await startLocalServer({ rules: RULES });
+  const client = await RawClient.open({ host: '127.0.0.1', sqlPort: server.port });
+  onTestFinished(() => server.close());
+  onTestFinished(() => client.destroy());
+  const startup = serialize.startup({ user: 'ann' });
+  startup.writeUInt16BE(2, 6);
+  client.send(startup);
+  expect((await client.until('R')).map(({ type }) => type)).toEqual(['v', 'R']);
+});
+
 describe('with authentication rules', () => {
   let server: LocalServer;
 

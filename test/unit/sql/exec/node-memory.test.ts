@@ -40,6 +40,25 @@ it("a statement fails while others use all the node's memory, and succeeds after
   expect(await execute(last!, hold)).toBeUndefined();
 });
 
+it.each(['', 'ORDER BY id DESC'])(
+  'a paused scan is charged for the rows that it has fetched: %s',
+  async (order) => {
+    const memory = new NodeMemory(10 * MIB);
+    const session = await nodeWith(memory)();
+    await execute(
+      session,
+      "CREATE TABLE wide (id int PRIMARY KEY, pad text); INSERT INTO wide SELECT g, repeat('x', 1000) FROM generate_series(1, 3000) g",
+    );
+    const scan = `SELECT id FROM wide WHERE pad <> '' ${order}`;
+    expect(
+      await execute(session, `BEGIN; DECLARE c NO SCROLL CURSOR FOR ${scan}; FETCH 1500 FROM c`),
+    ).toBeUndefined();
+    expect(memory.heldBytes).toBeGreaterThan(MIB / 4);
+    await execute(session, 'COMMIT');
+    expect(memory.heldBytes).toBe(0);
+  },
+);
+
 it.each<[sql: string, error?: string]>([
   [SORTED],
   [`${SORTED} LIMIT 2500`],

@@ -1,0 +1,50 @@
+/**
+ * Charges the stored rows that a scan has fetched. The scan keeps them beside its batch, also while the statement waits
+ * for its client. The charge only grows, so a scan that has begun is not failed by the ones that begin later.
+ */
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
+import type { PackedPart } from '../../base/packed-rows.ts';
+import { threshold } from '../../base/thresholds.ts';
+import { type StatementMemory, nodeIsFull } from './node-memory.ts';
+
+/** Memory is reserved in steps of this size. The first step is free, so that short scans run on a full node. */
+const STEP_BYTES = threshold('fetched-memory.STEP_BYTES', 64 << 10, 4096);
+/** A larger row keeps its large values outside itself. Those are fetched in pieces, and charged with their batch. */
+const VALUE_BYTES_MAX = bulkSizes.rowBytesMax.usual;
+
+export class FetchedMemory {
+  readonly #memory: StatementMemory;
+  #takenBytes = 0;
+
+  constructor(memory: StatementMemory) {
+    this.#memory = memory;
+  }
+
+  coverRows(rows: readonly KvRow[]): void {
+    let bytes = 0;
+    for (const { key, value } of rows)
+      bytes += key.length + Math.min(value.length, VALUE_BYTES_MAX);
+    this.#cover(bytes);
+  }
+
+  /** The decoded columns of a page can be as large as its rows, and stay alive if the cache evicts it. */
+  coverParts(parts: readonly PackedPart[]): void {
+    let bytes = 0;
+    for (const { rows, from, to } of parts)
+      bytes += 2 * Math.min(rows.sizeOf(from, to), (to - from) * VALUE_BYTES_MAX);
+    this.#cover(bytes);
+  }
+
+  release(): void {
+    this.#memory.giveBack(this.#takenBytes);
+    this.#takenBytes = 0;
+  }
+
+  #cover(bytes: number): void {
+    const more = Math.floor(bytes / STEP_BYTES.value) * STEP_BYTES.value - this.#takenBytes;
+    if (more <= 0) return;
+    if (!this.#memory.take(more)) throw nodeIsFull(this.#memory.node, 'next rows of a scan');
+    this.#takenBytes += more;
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Charges the buffers of one connection to the SQL budget: a long message, input that waits behind the running
+ * statement, and output that the client has not read. Most connections never have any, and get no such account.
+ */
+import { threshold } from '../../../../base/thresholds.ts';
+import { type StatementMemory, nodeIsFull } from '../../../../sql/exec/node-memory.ts';
+import type { FrontendDecoder } from '../frontend-decoder.ts';
+import type { Upload, UploadQueue } from './upload-queue.ts';
+
+/** Waiting input is charged in steps of this size. The first step is free. */
+export const BACKLOG_STEP_BYTES = threshold('connection-memory.BACKLOG_STEP_BYTES', 64 << 10, 16);
+/** Such input can stay in the socket instead, so it is read only while this much of the budget is free. */
+const BACKLOG_FREE_FRACTION = 1 / 2;
+
+export interface ConnectionMemoryPorts {
+  readonly memory: StatementMemory;
+  readonly uploads: UploadQueue;
+  readonly decoder: FrontendDecoder;
+  /** Called when `isWaiting` has become false. */
+  readonly onRoom: () => void;
+}
+
+export class ConnectionMemory {
+  /** True while a long message waits for memory. The socket must not be read then. */
+  isWaiting = false;
+  readonly #ports: ConnectionMemoryPorts;
+  #upload: Upload | undefined;
+  /** The decoder's number for that message. */
+  #longCount = 0;
+  #backlogBytes = 0;
+  #outputBytes = 0;
+
+  constructor(ports: ConnectionMemoryPorts) {
+    this.#ports = ports;
+  }
+
+  /** Call this when the decoder has an unfinished long message. A new one replaces the previous one. */
+  coverLongMessage(): void {
+    const { memory, uploads, decoder, onRoom } = this.#ports;
+    if (this.#longCount === decoder.longCount) return;
+    this.#longCount = decoder.longCount;
+    this.#endUpload();
+    this.#upload = {
+      bytes: decoder.longBytes,
+      memory,
+      missingBytes: () => decoder.missingBytes,
+      onDecided: (isAdmitted) => {
+        if (!isAdmitted) decoder.refuseLong(nodeIsFull(memory.node, 'long message'));
+        this.isWaiting = false;
+        onRoom();
+      },
+    };
+    this.isWaiting = !uploads.enter(this.#upload);
+  }
+
+  /** Returns whether the connection may read on, although `bytes` of input are waiting. */
+  tryCoverBacklog(bytes: number): boolean {
+    const { memory } = this.#ports;
+    const step = BACKLOG_STEP_BYTES.value;
+    const more = Math.floor(bytes / step) * step - this.#backlogBytes;
+    if (more <= 0) return true;
+    const { freeBytes, bytesMax } = memory.node;
+    if (freeBytes < bytesMax * BACKLOG_FREE_FRACTION || !memory.take(more)) return false;
+    this.#backlogBytes += more;
+    return true;
+  }
+
+  /** Output cannot be refused, because it may report a commit. It takes what is free, which delays other work. */
+  coverOutput(bytes: number): void {
+    const { memory } = this.#ports;
+    const more = Math.min(bytes, Math.floor(memory.node.freeBytes));
+    if (more > 0 && memory.take(more)) this.#outputBytes += more;
+  }
+
+  /** Call this when the socket has taken all output. */
+  releaseOutput(): void {
+    this.#ports.memory.giveBack(this.#outputBytes);
+    this.#outputBytes = 0;
+  }
+
+  /** Call this when a request has been answered. */
+  releaseInput(): void {
+    const { memory, decoder } = this.#ports;
+    if (decoder.missingBytes > 0) return;
+    if (this.#upload !== undefined) {
+      decoder.dropConsumed();
+      this.#endUpload();
+    }
+    if (this.#backlogBytes === 0 || decoder.bufferedBytes() >= BACKLOG_STEP_BYTES.value) return;
+    decoder.dropConsumed();
+    memory.giveBack(this.#backlogBytes);
+    this.#backlogBytes = 0;
+  }
+
+  close(): void {
+    this.#endUpload();
+    this.#ports.memory.end();
+  }
+
+  #endUpload(): void {
+    const upload = this.#upload;
+    this.#upload = undefined;
+    this.isWaiting = false;
+    if (upload !== undefined) this.#ports.uploads.leave(upload);
+  }
+}
