@@ -15,7 +15,16 @@ export interface SessionStatus {
   readonly state: string;
   /** The time since `xact_start`. Absent outside a transaction. */
   readonly transactionAgeMs?: number | undefined;
+  /** The time since the last statement began. Absent while a statement runs. */
+  readonly idleMs?: number | undefined;
   readonly ids: readonly string[];
+}
+
+/** A lock owner for which requests have waited, with the times since the first and the last of those waits began. */
+export interface Blocker {
+  readonly id: string;
+  readonly firstWaitAgeMs: number;
+  readonly lastWaitAgeMs: number;
 }
 
 /** Requests of one gateway that wait for the same holders of a row lock, a table lock, a reservation or a turn. */

@@ -126,6 +126,20 @@ export class IdleBlocker extends KvError {
   }
 }
 
+/**
+ * A range has no majority without replicas whose disks are full. Background work retries as in any outage, but a client
+ * gets 53100.
+ */
+export class FullReplicas extends KvError {
+  constructor(rangeId: number, nodes: readonly number[]) {
+    const disks =
+      nodes.length === 1
+        ? `the disk of node ${nodes.join()} is`
+        : `the disks of nodes ${nodes.join(', ')} are`;
+    super('unavailable', `range ${rangeId} has no majority, because ${disks} full`);
+  }
+}
+
 /** The schema fence of table `tableId` has a different version than the request expected. */
 export class SchemaMismatch extends KvError {
   override readonly name = 'SchemaMismatch';

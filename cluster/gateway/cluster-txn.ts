@@ -439,11 +439,13 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   /**
    * Only rows, index entries and logical decoding messages are checked against the free disk space at the replicas.
-   * Catalog writes are always allowed, so that DROP and TRUNCATE work on a nearly full disk.
+   * Catalog writes are allowed while their range can commit, so that DROP and TRUNCATE work on a nearly full disk.
    */
   #checkSize(key: Key, write: 'put' | 'delete'): void {
     const { disks, router } = this.services;
     const { sizeBytes, seq } = this.footprint.writes;
+    const exhausted = disks.isTight ? router.exhaustionOf(router.find(key)) : undefined;
+    if (exhausted !== undefined) throw exhausted;
     // Only tables follow the messages in the key space.
     if (key >= MESSAGES_SPAN.start) {
       if (write === 'put') this.footprint.firstPut ??= { key, seq };

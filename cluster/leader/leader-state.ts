@@ -36,6 +36,7 @@ import { SparseReads } from './reads/sparse-reads.ts';
 import type { LeaderWait } from './leader-waits.ts';
 import { hasHolderBeside } from './locks/lock-reports.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { RecentBlockers } from './recent-blockers.ts';
 import { SealTable } from './seals/seal-table.ts';
 
 /** How many transactions a leader remembers in order to ignore their late lock requests. The census finds the rest. */
@@ -58,6 +59,7 @@ export class LeaderState {
   readonly locks: LockTable;
   readonly reservations: ReservationTable;
   readonly seals: SealTable;
+  readonly recentBlockers: RecentBlockers;
   readonly readLeases = new ReadLeaseTable();
   readonly guard = new LatestReadGuard();
   readonly keyLeases: KeyLeases;
@@ -125,6 +127,7 @@ export class LeaderState {
   constructor(term: number, rangeId: number, env: ReservationEnv, claimMemory = new ClaimMemory()) {
     this.term = term;
     this.keyLeases = new KeyLeases(env);
+    this.recentBlockers = new RecentBlockers(env.clock);
     this.locks = new LockTable(term, rangeId);
     this.seals = new SealTable(env, this.locks, claimMemory);
     this.reservations = new ReservationTable(env, this.locks, claimMemory, this.seals);
@@ -137,6 +140,7 @@ export class LeaderState {
     this.locks.release(txnId);
     this.seals.release(txnId);
     this.reservations.release(txnId);
+    this.recentBlockers.forget(txnId);
   }
 
   /** Releases the keys and the row locks of a one-phase commit. */

@@ -11,7 +11,9 @@ import { performWait, reportWait } from '../../base/waits.ts';
 import { isWatched, waiterIdOf } from '../protocol/request-traits.ts';
 import type { RangeRequest } from '../protocol/requests.ts';
 import type { Key } from '../../base/span.ts';
-import { tableSpan } from '../../base/kv/keyspace.ts';
+import { spanContains } from '../../base/span.ts';
+import { ADVISORY_LOCKS_SPAN, tableSpan } from '../../base/kv/keyspace.ts';
+import type { RecentBlockers } from './recent-blockers.ts';
 
 export interface LeaderWait extends Wait {
   readonly request: RangeRequest;
@@ -35,7 +37,7 @@ export function leaderWait<Work>(
  * leave the queue at a deadline. Its gateway then sends one that is.
  */
 export function queueWait<Work>(
-  leader: WaitOwner<LeaderWait>,
+  leader: WaitOwner<LeaderWait> & { readonly recentBlockers: RecentBlockers },
   request: RangeRequest,
   name: GraphWaitName,
   work: Work,
@@ -48,6 +50,10 @@ export function queueWait<Work>(
     isWatched(request) || deadlineMs < Infinity,
     'an unlimited wait is not in the waits-for graph',
   );
+  const key = request.kind === 'lock' ? request.keys[0] : undefined;
+  // An application may wait for an advisory lock indefinitely, as in a leader election.
+  if (key === undefined || !spanContains(ADVISORY_LOCKS_SPAN, key))
+    leader.recentBlockers.noteWait(blockers());
   performWait(leader, { name, request, blockers }, work, request.observer);
   return work;
 }

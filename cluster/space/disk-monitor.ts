@@ -9,6 +9,9 @@
  * together, and all get the deletions that free them. Beyond that the node is *full*, provided that a majority has
  * room. It then gives up its leaderships, and takes no entries of the ranges that can commit without it.
  *
+ * A node is *exhausted* if it has no space even for the entries of a range that needs it. That range cannot commit, so
+ * the gateways fail its writes before they are proposed.
+ *
  * This protects only availability. Measurements are up to 100 ms old, and a node whose disk has no byte left for a
  * write still exits safely (LOG-2).
  */
@@ -57,8 +60,11 @@ const QUEUE_MAX_MS = 60_000;
 const MEASURE_MS = 100;
 const REPORT_MS = 1000;
 const FORGET_MS = 5000;
+/** A node stays exhausted for this long after a refusal. Leaders offer their entries and snapshots more often. */
+const REFUSAL_MS = 2000;
 /** After this time, a commit is reflected in the measurements of all its replicas. */
 const SETTLE_MS = 300;
+const NO_NODES: readonly NodeId[] = [];
 
 export interface DiskMonitorPorts {
   readonly env: Env;
@@ -75,18 +81,28 @@ export interface DiskMonitorPorts {
   readonly onFull: () => void;
 }
 
+type TimedReport = SpaceReport & { readonly atMs: number };
+
 export class DiskMonitor {
   /** Raft reads these two for every message. */
   isFull = false;
   isInReserve = false;
+  /** Whether this node is full, exhausted, or the only reachable one that lacks space. */
+  isUnfit = false;
   /** Whether the free space would be gone within a second, at the rate since the previous measurement. */
   isFillingFast = false;
   readonly #ports: DiskMonitorPorts;
   /** The latest reports of the live nodes that have less than `AMPLE_BYTES` available, including this node. */
-  readonly #reports = new Map<NodeId, SpaceReport & { readonly atMs: number }>();
+  readonly #reports = new Map<NodeId, TimedReport>();
   #leastBytes = Infinity;
   #freeBytes = Infinity;
-  #lastReport = { roomBytes: Infinity, isFreeing: false, isFull: false, atMs: -Infinity };
+  #lastReport: TimedReport = {
+    roomBytes: Infinity,
+    reserveBytes: 0,
+    isFreeing: false,
+    isFull: false,
+    atMs: -Infinity,
+  };
   /** The bytes of this gateway's commits that the measurements may not reflect yet. */
   #admittedBytes = 0;
   /** The space that the entries since the last measurement need. */
@@ -94,6 +110,7 @@ export class DiskMonitor {
   #wasNearlyFull = false;
   /** The monotonic time at which this node became full. */
   #fullSinceMs: number | undefined;
+  #refusedAtMs = -Infinity;
   #isStopped = false;
 
   constructor(ports: DiskMonitorPorts) {
@@ -150,9 +167,23 @@ export class DiskMonitor {
     const taken = this.#takenBytes + bytes * COPIES;
     const isBacklog = this.isFull && bytes > BACKLOG_BYTES_MIN;
     const freeBytes = isBacklog ? report.roomBytes + report.reserveBytes : this.#freeBytes;
-    if (taken > freeBytes - LAST_BYTES) return false;
-    this.#takenBytes = taken;
-    return true;
+    if (taken <= freeBytes - LAST_BYTES) {
+      this.#takenBytes = taken;
+      return true;
+    }
+    // Entries that would fit alone are taken after the next measurement.
+    if (bytes * COPIES > freeBytes - LAST_BYTES) this.#noteRefusal();
+    return false;
+  }
+
+  /** A full node takes no snapshot. A leader offers it one only if the range needs the node. */
+  tryTakeSnapshot(): boolean {
+    if (this.isFull) this.#noteRefusal();
+    return !this.isFull;
+  }
+
+  #noteRefusal(): void {
+    this.#refusedAtMs = this.#ports.env.clock.monotonicMs();
   }
 
   /** Whether this node's disk is one of those that leave a range without a majority that has space. */
@@ -169,6 +200,20 @@ export class DiskMonitor {
   /** Whether a range needs a replica whose disk is nearly full. */
   isNearlyFullIn(replicas: readonly NodeId[]): boolean {
     return this.#blockers(replicas, isNearlyFull).length > 0;
+  }
+
+  /** Returns the exhausted replicas that keep a range from committing, if it would have a majority with them. */
+  exhaustedIn(replicas: readonly NodeId[]): readonly NodeId[] {
+    return this.isTight ? this.#needed(replicas, (room) => room.isExhausted === true) : NO_NODES;
+  }
+
+  /** Like `exhaustedIn`, but includes full replicas. They explain an outage, but do not always cause one. */
+  fullIn(replicas: readonly NodeId[]): readonly NodeId[] {
+    return this.#needed(replicas, (room) => room.isFull || room.isExhausted === true);
+  }
+
+  #needed(replicas: readonly NodeId[], lacksRoom: (report: SpaceReport) => boolean): NodeId[] {
+    return this.#isMajority(replicas, () => true) ? this.#blockers(replicas, lacksRoom) : [];
   }
 
   /** Returns the replicas that lack room, or none if the others are a majority. */
@@ -255,7 +300,13 @@ export class DiskMonitor {
     this.#takenBytes = 0;
     this.isInReserve = roomBytes < 0;
     const isFull = this.#isFullWith(-roomBytes / reserveBytes);
-    const room = { roomBytes, reserveBytes, isFreeing: isFreeing(roomBytes), isFull };
+    const atMs = env.clock.monotonicMs();
+    const isWorstOff = isFull || (-roomBytes / reserveBytes > FULL_SHARE && this.#peersHaveRoom());
+    const isExhausted =
+      (isWorstOff && space.freeBytes <= LAST_BYTES) ||
+      (this.isInReserve && atMs - this.#refusedAtMs < REFUSAL_MS);
+    this.isUnfit = isWorstOff || isExhausted;
+    const room = { roomBytes, reserveBytes, isFreeing: isFreeing(roomBytes), isFull, isExhausted };
     this.#note(self, room);
     if (isFull !== this.isFull) {
       this.isFull = isFull;
@@ -270,11 +321,11 @@ export class DiskMonitor {
       this.#wasNearlyFull = this.isNearlyFull;
       env.log.warn(room, this.isNearlyFull ? 'disk: nearly full' : 'disk: enough free space again');
     }
-    const atMs = env.clock.monotonicMs();
     const hasChanged =
       Math.abs(roomBytes - this.#lastReport.roomBytes) > Math.abs(roomBytes) / 32 ||
       room.isFreeing !== this.#lastReport.isFreeing ||
-      isFull !== this.#lastReport.isFull;
+      isFull !== this.#lastReport.isFull ||
+      isExhausted !== this.#lastReport.isExhausted;
     const { gossip } = this.#ports;
     const isGossiped = gossip.isSparse && roomBytes >= SHORT_BYTES;
     const intervalMs = isGossiped ? 2 * gossip.reportMs : REPORT_MS;
@@ -293,9 +344,18 @@ export class DiskMonitor {
     const { env, self, voterSets } = this.#ports;
     if (usedShare <= (this.isFull ? RESUME_SHARE : FULL_SHARE)) return false;
     if (env.clock.monotonicMs() - (this.#fullSinceMs ?? Infinity) > FORGET_MS) return true;
-    const hasRoom = (node: NodeId): boolean =>
-      node !== self && (this.#reports.get(node)?.roomBytes ?? Infinity) > 0;
+    const hasRoom = (node: NodeId): boolean => node !== self && this.#hasRoomAt(node);
     return voterSets().some((each) => this.#isMajority(each, hasRoom));
+  }
+
+  #peersHaveRoom(): boolean {
+    const { peers, transport } = this.#ports;
+    const up = peers().filter((peer) => transport.isUp(peer));
+    return up.length > 0 && up.every((peer) => this.#hasRoomAt(peer));
+  }
+
+  #hasRoomAt(node: NodeId): boolean {
+    return (this.#reports.get(node)?.roomBytes ?? Infinity) > 0;
   }
 
   #note(from: NodeId, room: SpaceReport): void {

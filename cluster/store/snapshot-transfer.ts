@@ -17,6 +17,7 @@
  * When a transfer is abandoned, the receiver immediately deletes the staged writes and the rows outside its own
  * replicas. The next snapshot, or the removal of the replica, clears the rest.
  */
+import type { DiskMonitor } from '../space/disk-monitor.ts';
 import { BulkPacer } from '../../base/bulk-pacer.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
@@ -57,8 +58,8 @@ export interface SnapshotPorts {
   readonly store: () => Store;
   /** Returns true if the disk has space for another replica. */
   readonly hasDiskSpace: () => boolean;
-  /** Returns true if the disk has no room even for a replica that it already has. */
-  readonly isDiskFull: () => boolean;
+  /** A full disk has no room even for a replica that it already has. */
+  readonly disk: Pick<DiskMonitor, 'isFull' | 'tryTakeSnapshot'>;
 }
 
 /**
@@ -281,7 +282,7 @@ export class SnapshotTransfer {
   }
 
   async #onBegin(from: NodeId, body: SnapshotBegin): Promise<SnapshotAnswer> {
-    if (this.#isFinishing || this.#ports.isDiskFull()) return REFUSED;
+    if (this.#isFinishing || !this.#ports.disk.tryTakeSnapshot()) return REFUSED;
     const store = this.#store();
     const state = RangeState.decode(body.state);
     const now = this.#env.clock.monotonicMs();
@@ -351,7 +352,7 @@ export class SnapshotTransfer {
 
   async #onChunk(from: NodeId, body: SnapshotChunk): Promise<SnapshotAnswer> {
     const receiving = this.#receivingOf(from, body);
-    if (receiving === undefined || this.#ports.isDiskFull()) return REFUSED;
+    if (receiving === undefined || this.#ports.disk.isFull) return REFUSED;
     if (body.number < receiving.nextChunk) return { index: CONTINUE };
     if (body.number > receiving.nextChunk) return REFUSED;
     receiving.nextChunk++;
@@ -367,7 +368,7 @@ export class SnapshotTransfer {
 
   async #onStaged(from: NodeId, body: SnapshotStaged): Promise<SnapshotAnswer> {
     const receiving = this.#receivingOf(from, body);
-    if (receiving === undefined || this.#ports.isDiskFull()) return REFUSED;
+    if (receiving === undefined || this.#ports.disk.isFull) return REFUSED;
     const chunk = Buffer.from(body.chunk);
     receiving.group.data.noteInstallProgress();
     const installation = await receiving.installation;

@@ -11,13 +11,14 @@ export function openTransactionsOf(
   const txnIds = kv.txnIds();
   return {
     sessions: [...sessions].flatMap(([pid, session]): SessionStatus[] => {
-      const { state, transaction, transactionMs } = session.activity();
+      const { state, transaction, transactionMs, queryMs } = session.activity();
       const ids = new Set(session.lockOwners().flatMap((owner) => txnIds.get(owner) ?? []));
       if (transaction !== undefined) ids.add(transaction.id);
       if (ids.size === 0 && transactionMs === undefined) return [];
       const transactionAgeMs =
         transactionMs === undefined ? undefined : Math.max(0, Math.round(wallMs - transactionMs));
-      return [{ pid, state, transactionAgeMs, ids: Array.from(ids, hexOf) }];
+      const idleMs = state === 'active' ? undefined : Math.max(0, Math.round(wallMs - queryMs));
+      return [{ pid, state, transactionAgeMs, idleMs, ids: Array.from(ids, hexOf) }];
     }),
     lockWaits: (kv.lockWaits?.() ?? []).map(({ holders, waiters }) => ({
       holders: holders.map(hexOf),

@@ -9,6 +9,7 @@ import { BackupError } from '../../base/kv/backups.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
 import {
   BlockedCommit,
+  FullReplicas,
   IdleBlocker,
   KvError,
   LeaderChange,
@@ -190,6 +191,12 @@ function sqlErrorOf(error: KvError): SqlError {
     case 'lock_not_available':
       return new SqlError(SQLSTATE.LOCK_NOT_AVAILABLE, 'could not obtain lock on row', cause);
     case 'unavailable':
+      if (error instanceof FullReplicas) {
+        return new SqlError(SQLSTATE.DISK_FULL, error.message, {
+          ...cause,
+          hint: 'The statement was not applied. Free some disk space there, or start the nodes that are down.',
+        });
+      }
       return new SqlError(SQLSTATE.SYSTEM_ERROR, 'part of the data is not available', {
         ...cause,
         detail: detailOf(error),

@@ -17,8 +17,8 @@ it('the leader steps down, doctor names its disk, and it returns without a resta
   });
   onTestFinished(() => cluster.stop());
   const { id, dir } = cluster.node(await cluster.leaderOf(1));
-  const doctor = (): string =>
-    spawnSync(process.execPath, [MAIN, 'doctor', '--data', dir], {
+  const doctor = (at = dir): string =>
+    spawnSync(process.execPath, [MAIN, 'doctor', '--data', at], {
       encoding: 'utf8',
     }).stdout.replaceAll(/\s+/g, ' ');
   const client = await cluster.connect((id % 3) + 1);
@@ -30,7 +30,10 @@ it('the leader steps down, doctor names its disk, and it returns without a resta
   expect(await cluster.leaderOf(1)).not.toBe(id);
   await client.query('CREATE TABLE t AS SELECT 1 AS n');
   // On a busy machine, the node can miss doctor's deadline.
-  await cluster.until('the finding', () => doctor().includes(`its disk hangs: a write to ${dir}`));
+  const finding = `its disk hangs: a write to ${dir}`;
+  await cluster.until('the finding', () => doctor().includes(finding));
+  const sound = cluster.node((id % 3) + 1).dir;
+  await cluster.until('the finding through another node', () => doctor(sound).includes(finding));
 
   fs.rmSync(path.join(dir, 'hang'));
   await cluster.whenReady(id);

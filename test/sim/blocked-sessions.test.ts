@@ -50,9 +50,9 @@ it('names the head of a chain of waits, and its statement ends the waits', async
   await world.settle(a('BEGIN; UPDATE t SET n = 1 /* secret */ WHERE id = 1'));
   await world.settle(b('BEGIN; UPDATE t SET n = 2 WHERE id = 2'));
   const waiting = [b('UPDATE t SET n = 2 WHERE id = 1; COMMIT'), c('DELETE FROM t WHERE id = 2')];
-  await world.run(29_000);
+  await world.run(4000);
   expect(findings()).toEqual([]);
-  await world.run(11_000);
+  await world.run(36_000);
   const [finding = '', ...others] = findings();
   expect(others).toEqual([]);
   expect(finding).toMatch(
@@ -72,6 +72,40 @@ it('names the head of a chain of waits, and its statement ends the waits', async
   const operator = await connect(3, 259);
   await world.settle(operator(must(/"(SELECT .*)"/.exec(finding)?.[1])));
   await world.settle(Promise.all(waiting));
+  expect(findings()).toEqual([]);
+});
+
+it.each([
+  ['a row lock', 'SELECT FROM t WHERE id = 1 FOR UPDATE', "SET lock_timeout = '5ms'"],
+  ['a row lock', 'SELECT FROM t WHERE id = 1 FOR UPDATE', "SET statement_timeout = '20ms'"],
+  ['a table lock', 'LOCK TABLE t', "SET lock_timeout = '5ms'"],
+  ['a seal', 'SELECT * FROM t; INSERT INTO t VALUES (9, 0)', 'RESET lock_timeout'],
+])('names an idle session with %s after its waiter has failed: %s; %s', async (_, hold, limit) => {
+  const { world, a, b, findings } = await start();
+  await world.settle(b(limit));
+  await world.settle(a(`BEGIN; ${hold}`));
+  await expect(world.settle(b('UPDATE t SET n = 2 WHERE id = 1'))).rejects.toThrow('canceling');
+  await world.run(10_000);
+  expect(findings()).toEqual([
+    expect.stringMatching(/^warning: statements have waited .* 129 on node 1 \(idle in .*\(129\)/),
+  ]);
+  await world.settle(a('COMMIT; BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE'));
+  await world.run(10_000);
+  expect(findings()).toEqual([]);
+});
+
+it('names a busy session once it has blocked writers for 30 s, until they stop trying', async () => {
+  const { world, a, b, findings } = await start();
+  await world.settle(b("SET lock_timeout = '5ms'"));
+  void a('BEGIN; UPDATE t SET n = 1 WHERE id = 1; SELECT pg_sleep(200)');
+  await world.run(1000);
+  for (let i = 0; i < 3; i++) {
+    expect(findings()).toEqual([]);
+    await expect(world.settle(b('DELETE FROM t WHERE id = 1'))).rejects.toThrow('lock timeout');
+    await world.run(14_000);
+  }
+  expect(findings()).toEqual([expect.stringContaining('129 on node 1 (active')]);
+  await world.run(50_000);
   expect(findings()).toEqual([]);
 });
 

@@ -10,6 +10,8 @@ import { resourceFindings } from '../../src/app/admin/diagnose-resources.ts';
 import { nodeId } from '../../base/ids.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
+import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
@@ -259,6 +261,87 @@ describe('a nearly full disk', () => {
     expect(logEndsOf(at, full)).toEqual(ends);
     at.cluster.crash(6 - other - full);
     expect(await at.all(client, writes)).toEqual(['53100', 'DELETE 1']);
+  });
+
+  describe('that a majority needs, but that takes no entries,', () => {
+    const STATEMENTS = [
+      'INSERT INTO t VALUES (0), (700)',
+      'UPDATE t SET n = 0 WHERE id = 400',
+      'DELETE FROM t WHERE id = 1',
+      'DELETE FROM t WHERE id IN (2, 500)',
+      'CREATE TABLE u (id int)',
+      'CREATE INDEX ON t (n)',
+      'TRUNCATE t',
+    ];
+
+    /** Returns the SQLSTATE and the message of the statement's error. */
+    async function errorOf(at: Setting, { session }: Client, text: string): Promise<string> {
+      const running = async (): Promise<unknown> =>
+        session.simpleQuery(text, new CollectingSink(() => session.format()));
+      const error = await at.world.settle(running().catch((thrown: unknown) => thrown));
+      return error instanceof SqlError ? `${error.sqlState} ${error.message}` : 'no error';
+    }
+
+    it.each([
+      { freeMib: 0, stopped: 'leader', isStoppedFirst: false },
+      { freeMib: 0, stopped: 'follower', isStoppedFirst: false },
+      { freeMib: 0, stopped: 'follower', isStoppedFirst: true },
+      { freeMib: 4, stopped: 'leader', isStoppedFirst: false },
+      { freeMib: 4, stopped: 'follower', isStoppedFirst: false },
+    ])('is named by all writes, and stays unready: %j', async (given) => {
+      const [at, client, setFree] = await withSmallDisks();
+      const [other = 0, full = 0] = smallOf(at);
+      const sound = 6 - other - full;
+      const { kv, store } = must(at.cluster.at(other).node);
+      const leader = nodeId(given.stopped === 'leader' ? other : sound);
+      for (const { rangeId } of store.groups())
+        await at.world.settle(kv.transferLeader(rangeId, leader, new AbortController().signal));
+      const gateways = await at.world.settle(Promise.all([at.connect(sound), at.connect(full)]));
+      if (given.isStoppedFirst) at.cluster.crash(other);
+      await at.world.run(3000);
+      await setFree(given.freeMib, [full]);
+      if (!given.isStoppedFirst) {
+        await at.world.run(6000);
+        await at.all(client, ["INSERT INTO t SELECT -1, repeat(md5('x'), 20000)"]);
+        at.cluster.crash(other);
+      }
+      await at.world.run(10_000);
+
+      const named = new RegExp(`^53100 .*the disk of node ${full} `);
+      const isServing = given.stopped === 'follower';
+      for (const gateway of gateways) {
+        for (const text of STATEMENTS)
+          expect(await errorOf(at, gateway, text), text).toMatch(named);
+        const read = await errorOf(at, gateway, 'SELECT count(*) FROM t');
+        expect(read).toMatch(isServing ? new RegExp(`no error|${named.source}`) : named);
+      }
+      expect(statusOf(at, full).whyNotReady).toContain(`the disk of node ${full} is full`);
+      if (!isServing)
+        expect(statusOf(at, sound).whyNotReady).toContain(`the disk of node ${full} is full`);
+
+      await setFree(90, [full]);
+      await at.world.run(10_000);
+      expect([sound, full].map((id) => statusOf(at, id).isReady)).toEqual([true, true]);
+      expect(await at.all(must(gateways[0]), ['DELETE FROM t WHERE id >= 0'])).toEqual([
+        'DELETE 650',
+      ]);
+      expect(at.cluster.fatal).toEqual([]);
+    });
+
+    it('ends the waits for row locks', async () => {
+      const [at, , setFree] = await withSmallDisks();
+      const [other = 0, full = 0] = smallOf(at);
+      const sound = 6 - other - full;
+      const connect = (pid: number): Promise<Client> =>
+        at.world.settle(at.connect(sound, 'quorate', 'u', pid));
+      const [holder, waiter] = [await connect(11), await connect(12)];
+      await setFree(0, [full]);
+      await at.all(holder, ['BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE']);
+      const waiting = waiter.run('SELECT FROM t WHERE id = 1 FOR UPDATE');
+      await at.world.run(6000);
+      at.cluster.crash(other);
+      expect(await at.world.settle(waiting)).toBe('53100');
+    });
   });
 
   it('stays ready and gets the deletions if the majority fills up at the same time', async () => {

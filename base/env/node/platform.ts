@@ -28,6 +28,8 @@ export interface Platform {
   readonly canReplaceOpenFile: boolean;
   /** Linux counts a file system's blocks in units of `f_frsize`, and the others in units of `f_bsize` (statfs(2)). */
   readonly countsFragments: boolean;
+  /** Linux can create a file that has no name, with O_TMPFILE (open(2)). */
+  readonly hasUnnamedFiles: boolean;
   /** Windows has access control lists instead of modes. libpq skips its check of the password file there too. */
   readonly hasFileModes: boolean;
   /** Windows has no RLIMIT_NOFILE, so Node.js reports no `userLimits` there. */
@@ -52,6 +54,7 @@ const UNIX: Platform = {
   canSyncDirectory: true,
   canReplaceOpenFile: true,
   countsFragments: false,
+  hasUnnamedFiles: false,
   hasFileModes: true,
   hasOpenFilesLimit: true,
   hasSignals: true,
@@ -61,7 +64,7 @@ const UNIX: Platform = {
 };
 
 const PLATFORMS: Partial<Record<NodeJS.Platform, Platform>> = {
-  linux: { ...UNIX, hasDurableDsync: true, countsFragments: true },
+  linux: { ...UNIX, hasDurableDsync: true, countsFragments: true, hasUnnamedFiles: true },
   darwin: { ...UNIX, hasFineUptime: false, hasDurableLevelSync: false },
   win32: {
     ...UNIX,

@@ -9,7 +9,8 @@ import type { DescribedCounters } from '../../counter-descriptions.ts';
 import type { GcPause, GcMonitor } from './heap/gc-pauses.ts';
 import { watchGc } from './heap/gc-pauses.ts';
 import { lastKnown } from './shortage.ts';
-import { diskSpaceOf } from './disk/disk-space.ts';
+import type { FileSystemSpace } from './disk/disk-space.ts';
+import { watchDiskSpace } from './disk/disk-space.ts';
 
 export interface ProcessUsage {
   /** Time since the process started, on the same clock as `gcLongest`. */
@@ -20,8 +21,8 @@ export interface ProcessUsage {
   readonly heapLimitBytes: number;
   /** Memory used by buffers outside the heap. */
   readonly externalBytes: number;
-  /** The file system that holds the data directory. `freeBytes` is the space available to users other than root. */
-  readonly disk: { readonly freeBytes: number; readonly sizeBytes: number };
+  /** The file system that holds the data directory. */
+  readonly disk: FileSystemSpace;
   /** The garbage collection pauses that were longer than every later one. */
   readonly gcLongest: readonly GcPause[];
   /** Names ending in `Max` hold the highest value seen, and all others are cumulative. Milliseconds are fractional. */
@@ -45,7 +46,7 @@ export function watchProcess(dataDir: string): () => ProcessUsage {
   delays.enable();
   // On Linux, this opens a file.
   const memoryUsage = lastKnown(() => process.memoryUsage());
-  const diskSpace = lastKnown(() => diskSpaceOf(dataDir));
+  const diskSpace = watchDiskSpace(dataDir);
   let loopLateMs = 0;
   return () => {
     const { user, system } = process.cpuUsage();

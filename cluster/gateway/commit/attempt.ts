@@ -67,6 +67,11 @@ export function attemptCommit(
   const { list } = new Participants(txn, plan);
   if (list.length > 1 && !areDistinct(list)) return findRanges(txn, list);
   if (!mayRunPrograms(txn, list)) return refusal('program');
+  // A proposal that cannot commit would leave the outcome unknown, and its keys locked in every participant.
+  for (let i = 0; i < list.length; i++) {
+    const exhausted = txn.services.router.exhaustionOf((list[i] as Participant).range);
+    if (exhausted !== undefined) return refusal('unavailable', exhausted);
+  }
 
   const last = list.length === 1 ? list[0] : list.find(hasPrograms);
   const anchor = last ?? firstWritten(txn, list);

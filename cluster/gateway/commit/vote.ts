@@ -147,9 +147,12 @@ async function resend(
 ): Promise<Vote> {
   const { router } = txn.services;
   const isHinted = router.noteFailure(participant.range, failure);
+  const exhausted = router.exhaustionOf(participant.range);
+  if (exhausted !== undefined) return refusal('unavailable', exhausted);
   if (router.hasGivenUp(deadlineMs)) {
     const why = 'a range of this transaction is unavailable; nothing was committed';
-    return refusal('unavailable', new KvError('unavailable', why));
+    const error = router.fullReplicasOf(participant.range) ?? new KvError('unavailable', why);
+    return refusal('unavailable', error);
   }
   if (!isHinted) await router.pause(tries, txn.cancellation);
   return sendPrepare(txn, participant, deadlineMs, tries);
@@ -221,7 +224,7 @@ function refusalOf({ router, recovery }: VotingTxn['services'], reply: RefusedRe
  * Throws `ambiguous` if the outcome cannot be determined.
  */
 export async function learnOutcome(
-  { recovery }: VotingTxn['services'],
+  { recovery, router }: VotingTxn['services'],
   attemptId: AttemptId,
   anchor: Key,
 ): Promise<Timestamp | undefined> {
@@ -229,5 +232,6 @@ export async function learnOutcome(
   if (outcome.kind === 'committed') return outcome.ts;
   if (outcome.kind === 'aborted') return undefined;
   reached('commit: the outcome was not known');
-  throw new KvError('ambiguous', 'the outcome of the commit is not known');
+  const full = router.fullReplicasOf(router.find(anchor));
+  throw new KvError('ambiguous', full?.message ?? 'the outcome of the commit is not known');
 }

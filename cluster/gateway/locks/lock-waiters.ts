@@ -214,6 +214,10 @@ export class LockWaiters {
   }
 
   async #refreshRange(waiters: readonly Waiter[]): Promise<void> {
+    // The holder may be a commit that cannot finish.
+    const exhausted = this.#router.exhaustionOf(must(waiters[0]).descriptor);
+    if (exhausted !== undefined)
+      for (const waiter of waiters) if (!isForAdvisoryLock(waiter)) waiter.end?.(exhausted);
     const now = this.#clock.monotonicMs();
     const due = waiters.filter(({ checkAtMs }) => checkAtMs <= now);
     for (const waiter of due) waiter.checkAtMs = now + CHECK_AGAIN_MS;
@@ -273,9 +277,7 @@ export class LockWaiters {
   /** Implements `KvClient.lockWaits`, from the latest answers of the leaders. */
   blocked(): readonly LockWaitGroup[] {
     const now = this.#clock.monotonicMs();
-    const waiters = [...this.#waiters.values()].filter(
-      ({ key }) => key === undefined || !spanContains(ADVISORY_LOCKS_SPAN, key),
-    );
+    const waiters = [...this.#waiters.values()].filter((each) => !isForAdvisoryLock(each));
     return [...Map.groupBy(waiters, (each) => each.holders)].flatMap(([holders, queued]) => {
       if (holders === undefined || holders.length === 0) return [];
       const waits = queued.map(({ txnId, sinceMs }) => ({
@@ -308,6 +310,10 @@ export class LockWaiters {
     if (committing.length === 0) return { waits, reservationWaits, aliases };
     return { waits, reservationWaits, aliases, committing };
   }
+}
+
+function isForAdvisoryLock({ key }: Waiter): boolean {
+  return key !== undefined && spanContains(ADVISORY_LOCKS_SPAN, key);
 }
 
 function waitsByWaiter(waits: readonly LockWaits[] = []): Map<TxnId, LockWaits> {

@@ -16,7 +16,8 @@ import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { Env } from '../../../base/env/env.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { FullReplicas, KvError } from '../../../base/kv/kv-errors.ts';
+import type { DiskMonitor } from '../../space/disk-monitor.ts';
 import { routed } from '../../protocol/range-codec.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
@@ -50,6 +51,7 @@ export interface RouterPorts {
    * pointless.
    */
   readonly isPartitioned: () => boolean;
+  readonly disks: Pick<DiskMonitor, 'exhaustedIn' | 'fullIn'>;
   /** Asks all nodes for the range that contains the key, and returns the newest descriptor. Never rejects. */
   readonly locate: (key: Key) => Promise<Located | undefined>;
   /** Asks all nodes for their descriptors in a span. A long list is truncated. Never rejects. */
@@ -213,6 +215,10 @@ export class RangeRouter extends RangeDirectory {
         return attempted.reply;
       }
       throwIfCancelled(options);
+      // The leader may still serve reads, so it must be found first.
+      const isRefused = attempted.kind === 'reply' && attempted.reply.kind === 'unavailable';
+      const exhausted = isRefused ? this.exhaustionOf(descriptor) : undefined;
+      if (exhausted !== undefined) throw exhausted;
       const isLate = attempted.kind === 'unknown' && tookMs >= options.timeoutMs - RETRY_MAX_MS;
       const isApplying = isLate && (await this.#isApplying(descriptor, tries - 1));
       if (isApplying || isBusyReply(attempted)) deadline = responsive.nowMs() + FIND_LEADER_MS;
@@ -285,6 +291,18 @@ export class RangeRouter extends RangeDirectory {
     return this.#env.responsive.nowMs() > deadlineMs || this.#ports.isPartitioned();
   }
 
+  /** Returns an error if the range cannot commit, because a replica that it needs has no space for entries. */
+  exhaustionOf({ rangeId, replicas }: RangeDescriptor): KvError | undefined {
+    const nodes = this.#ports.disks.exhaustedIn(replicas);
+    return nodes.length === 0 ? undefined : new FullReplicas(rangeId, nodes);
+  }
+
+  /** Returns the error for a range that has not answered in time, if full disks explain that. */
+  fullReplicasOf({ rangeId, replicas }: RangeDescriptor): KvError | undefined {
+    const nodes = this.#ports.disks.fullIn(replicas);
+    return nodes.length === 0 ? undefined : new FullReplicas(rangeId, nodes);
+  }
+
   /**
    * Updates the leader cache after a failed attempt. Returns true if the reply named a different leader, so that the
    * caller can retry at once.
@@ -325,6 +343,8 @@ export class RangeRouter extends RangeDirectory {
   }
 
   #unavailable(descriptor: RangeDescriptor, attempted: SendResult): KvError {
+    const full = this.fullReplicasOf(descriptor);
+    if (full !== undefined) return full;
     const why =
       attempted.kind === 'reply' && attempted.reply.kind === 'unavailable'
         ? attempted.reply.reason

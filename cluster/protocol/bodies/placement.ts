@@ -72,4 +72,6 @@ export interface SpaceReport {
   readonly isFreeing: boolean;
   /** True if the node takes no entries of the ranges that can commit without it. */
   readonly isFull: boolean;
+  /** True if the node has no space even for the entries of the ranges that need it. Absent before version 9. */
+  readonly isExhausted?: boolean;
 }

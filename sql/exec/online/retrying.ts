@@ -1,5 +1,5 @@
 /** Repeats the steps of an online schema change through leader changes and short outages. */
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { FullReplicas, KvError } from '../../../base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { CopyPorts } from './copy-ports.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
@@ -26,6 +26,8 @@ export function* retrying<T>(ports: RetryPorts, work: () => Steps<T>): Steps<T> 
     } catch (error) {
       // After a deadlock the session keeps its other locks, so a retry would close the same cycle.
       if (!isTransient(error) || error.code === 'deadlock') throw error;
+      // A full disk needs an operator, so the client must hear of it.
+      if (error instanceof FullReplicas) throw error;
       // The statement has had no visible effect, whatever became of this commit.
       if (tries >= TRIES_MAX) throw new KvError('unavailable', error.message, {}, error);
     }

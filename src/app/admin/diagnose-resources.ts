@@ -6,6 +6,11 @@ import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
 import type { NodeStatus } from './status.ts';
 import { causeOfDelay } from './diagnose-incidents.ts';
 
+const LIMITS = {
+  inodes: 'its file system has too few free inodes (see "df -i")',
+  quota: 'its file system refuses writes although it shows free space, as at a disk quota',
+} as const;
+
 export function resourceFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   return [
     ...nodes.flatMap(hungDiskFindings),
@@ -46,8 +51,11 @@ function slowDiskFindings(node: NodeStatus, nodes: readonly NodeStatus[]): reado
 }
 
 function diskSpaceFindings({ nodeId, disk, recent, counters }: NodeStatus): readonly Finding[] {
-  const { freeBytes, sizeBytes } = disk;
-  const free = `only ${formatBytes(freeBytes)} of disk space is free`;
+  const { freeBytes, sizeBytes, limitedBy } = disk;
+  const free =
+    limitedBy === undefined
+      ? `only ${formatBytes(freeBytes)} of disk space is free`
+      : LIMITS[limitedBy];
   const remedy = 'free some space, or add a node';
   if (counters.diskFullNow === 1) {
     const text = `its disk is full: ${free}. Its replicas fall behind, and writes fail if a majority is full: free some space on it, or enlarge it`;

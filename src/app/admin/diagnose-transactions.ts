@@ -1,4 +1,4 @@
-/** Diagnoses long lock waits and old transactions. A waiter and its blocker may be in the reports of different nodes. */
+/** Diagnoses lock waits and old transactions. A waiter and its blocker may be in the reports of different nodes. */
 import type { SessionStatus } from '../../../base/open-transactions.ts';
 import type { Finding } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
@@ -16,7 +16,8 @@ interface Session extends SessionStatus {
 type Party = Session | string;
 
 interface Wait {
-  readonly waiter: Party;
+  /** Undefined for the earlier waits that a leader remembers. `waitedMs` is then the time since the first began. */
+  readonly waiter: Party | undefined;
   readonly waitedMs: number;
 }
 
@@ -25,7 +26,7 @@ export function transactionFindings(nodes: readonly NodeStatus[]): readonly Find
 }
 
 function lockWaitFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
-  const blocked = [...longWaitsByBlocker(nodes)].sort(([, a], [, b]) => longest(b) - longest(a));
+  const blocked = [...waitsByBlocker(nodes)].sort(([, a], [, b]) => longest(b) - longest(a));
   const named = blocked
     .flatMap(([blocker, waits]) => (typeof blocker === 'string' ? [] : { blocker, waits }))
     .slice(0, BLOCKERS_NAMED_MAX);
@@ -44,8 +45,8 @@ function lockWaitFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   return [...findings, { id: 'lock-wait', severity: 'warning', text }];
 }
 
-/** Attributes each long wait to the sessions at the head of its chain of waits, because ending others would not help. */
-function longWaitsByBlocker(nodes: readonly NodeStatus[]): ReadonlyMap<Party, readonly Wait[]> {
+/** Attributes each wait to the sessions at the head of its chain of waits, because ending others would not help. */
+function waitsByBlocker(nodes: readonly NodeStatus[]): ReadonlyMap<Party, readonly Wait[]> {
   const sessions = new Map<string, Session>();
   for (const { nodeId, transactions } of nodes) {
     for (const each of transactions?.sessions ?? []) {
@@ -64,10 +65,16 @@ function longWaitsByBlocker(nodes: readonly NodeStatus[]): ReadonlyMap<Party, re
     groups.flatMap(({ holders, waits }) => waits.map(({ waiter }) => ({ waiter, holders }))),
     ({ waiter }) => waiter,
   );
+  // A blocker without a session has probably ended.
+  const recent = nodes
+    .flatMap(({ blockers }) => blockers ?? [])
+    .filter(({ id }) => sessions.has(id))
+    .map(({ id, firstWaitAgeMs }) => ({
+      holders: [partyOf(id)],
+      waits: [{ waiter: undefined, waitedMs: firstWaitAgeMs }],
+    }));
   const byBlocker = new Map<Party, readonly Wait[]>();
-  for (const { holders, waits } of groups) {
-    const long = waits.filter(({ waitedMs }) => waitedMs >= THRESHOLDS.lockWaitMs);
-    if (long.length === 0) continue;
+  for (const { holders, waits } of [...groups, ...recent]) {
     // The loop also visits the parties that it adds.
     const reached = new Set(holders);
     for (const party of reached) {
@@ -75,10 +82,19 @@ function longWaitsByBlocker(nodes: readonly NodeStatus[]): ReadonlyMap<Party, re
     }
     const heads = [...reached].filter((party) => !edges.has(party));
     // The nodes report at different times, so their waits can form a cycle.
-    for (const blocker of heads.length > 0 ? heads : new Set(holders))
-      byBlocker.set(blocker, [...(byBlocker.get(blocker) ?? []), ...long]);
+    for (const blocker of heads.length > 0 ? heads : new Set(holders)) {
+      const reported = waits.filter(
+        ({ waitedMs }) => waitedMs >= THRESHOLDS.lockWaitMs || isIdle(blocker),
+      );
+      if (reported.length > 0)
+        byBlocker.set(blocker, [...(byBlocker.get(blocker) ?? []), ...reported]);
+    }
   }
   return byBlocker;
+}
+
+function isIdle(party: Party): boolean {
+  return typeof party !== 'string' && (party.idleMs ?? 0) >= THRESHOLDS.idleBlockerMs;
 }
 
 function longest(waits: readonly Wait[]): number {
@@ -86,8 +102,11 @@ function longest(waits: readonly Wait[]): number {
 }
 
 function describeWaits(waits: readonly Wait[]): string {
-  const count = new Set(waits.map(({ waiter }) => waiter)).size;
-  const time = formatDuration(longest(waits));
+  const current = waits.filter(({ waiter }) => waiter !== undefined);
+  const count = new Set(current.map(({ waiter }) => waiter)).size;
+  if (count === 0)
+    return `statements have waited for locks in the last ${formatDuration(longest(waits))}`;
+  const time = formatDuration(longest(current));
   return count === 1
     ? `1 session has waited for a lock for ${time}`
     : `${count} sessions have waited for locks for up to ${time}`;

@@ -93,6 +93,8 @@ export const THRESHOLDS = {
   repeatedMinutes: 3,
   replicationLagMs: 5000,
   lockWaitMs: 30_000,
+  /** A session that has been idle for this long is reported after any wait for it. */
+  idleBlockerMs: 5000,
   /** An old transaction is only a notice, because a dump or a report may need that long. */
   transactionAgeMs: 5 * 60_000,
   /** The 95th percentile of the last minute that is a notice, and that is a warning. */

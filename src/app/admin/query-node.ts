@@ -32,6 +32,8 @@ export interface NodeAnswer {
 }
 
 const ANSWER_MAX_MS = 3000;
+/** A node waits three seconds for its peers. */
+const PEERS_ANSWER_MAX_MS = 6000;
 /** Another program on the port may send a response without an end. */
 const ANSWER_LENGTH_MAX = 64 * 2 ** 20;
 /** A node explains in plain text why it sends one of these statuses. */
@@ -104,8 +106,8 @@ export interface StatusAnswer {
 export async function queryStatus(address: HttpAddress): Promise<StatusAnswer> {
   const { isOk, text, response, isFrozen } = await queryNode(address, '/status');
   if (isOk) {
-    const status = statusIn(text);
-    return status === undefined ? { problem: wrongPort('another program answers') } : { status };
+    const status = parsed(text);
+    return isStatus(status) ? { status } : { problem: wrongPort('another program answers') };
   }
   // Another program may be listening on the port, so accept only a short printable message.
   const [message] = /^[\x20-\x7e]{1,300}/.exec(text) ?? [];
@@ -117,13 +119,22 @@ export async function queryStatus(address: HttpAddress): Promise<StatusAnswer> {
   return { problem: isConsole ? message : wrongPort(`/status returns ${response.status}`) };
 }
 
-function statusIn(text: string): NodeStatus | undefined {
+/** Returns the statuses that a node gets from its peers. A node before version 9 returns none. */
+export async function queryPeerStatuses(address: HttpAddress): Promise<readonly NodeStatus[]> {
+  const { isOk, text } = await queryNode(address, '/peer-status', PEERS_ANSWER_MAX_MS);
+  const statuses = isOk ? parsed(text) : undefined;
+  return Array.isArray(statuses) ? statuses.filter(isStatus) : [];
+}
+
+function parsed(text: string): unknown {
   try {
-    const status = JSON.parse(text) as NodeStatus;
-    const { nodeId, ranges, peers } = status;
-    const isStatus = typeof nodeId === 'number' && Array.isArray(ranges) && Array.isArray(peers);
-    return isStatus ? status : undefined;
+    return JSON.parse(text);
   } catch {
     return undefined;
   }
+}
+
+function isStatus(value: unknown): value is NodeStatus {
+  const { nodeId, ranges, peers } = (value ?? {}) as Partial<NodeStatus>;
+  return typeof nodeId === 'number' && Array.isArray(ranges) && Array.isArray(peers);
 }

@@ -1,6 +1,6 @@
 /** The response types of `GET /status`. They are plain JSON values and contain no user data. */
 import type { ErrorCounts } from '../../../base/error-classes.ts';
-import type { OpenTransactions } from '../../../base/open-transactions.ts';
+import type { Blocker, OpenTransactions } from '../../../base/open-transactions.ts';
 import type { SubscriptionStatus } from '../../../base/subscription-status.ts';
 
 export interface RangeStatus {
@@ -77,6 +77,8 @@ export interface NodeStatus {
   readonly subscriptions?: readonly SubscriptionStatus[] | undefined;
   /** The transactions and lock waits of this node's clients. */
   readonly transactions?: OpenTransactions | undefined;
+  /** The open transactions for which requests have recently waited, in the ranges that this node leads. */
+  readonly blockers?: readonly Blocker[] | undefined;
   /** Counters since the process started. The manual describes each one. */
   readonly counters: Readonly<Record<string, number>>;
   /** The counts in each bucket of `BUCKET_BOUNDS_MS` since the process started. */
@@ -188,6 +190,8 @@ export interface DiskSpace {
   /** Free space available to unprivileged users. */
   readonly freeBytes: number;
   readonly sizeBytes: number;
+  /** Set if the file system has more free blocks than `freeBytes`. */
+  readonly limitedBy?: 'inodes' | 'quota' | undefined;
 }
 
 /** The status fields about network security. */

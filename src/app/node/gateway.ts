@@ -225,6 +225,7 @@ function makeRouter(parts: GatewayParts, sender: RangeSender): RangeRouter {
   const members = membership.current.nodes.map(({ id }) => id);
   const router: RangeRouter = new RangeRouter(env, sender, members, {
     isPartitioned: () => majority.isPartitioned,
+    disks: parts.disks,
     // While the initial membership is in effect, every node has a replica of every range, so no lookup is needed.
     locate: async (key) => {
       if (isBootstrapVersion(membership.current)) return undefined;

@@ -237,8 +237,8 @@ export abstract class KvNode {
       appliedTs: () =>
         isBootstrapVersion(this.membership.current) ? this.mvcc.highestTs() : this.hlc.read(),
     });
-    this.#transfers = this.#makeTransfers();
     this.disks = this.#makeDiskMonitor();
+    this.#transfers = this.#makeTransfers();
     this.store = this.#makeStore(ceiling, durable.recovered);
     this.diskStalls = new DiskStallMonitor(env, durable, this.store, transport);
     this.#closedTimes = new ClosedTimestamps({
@@ -426,7 +426,7 @@ export abstract class KvNode {
       mvcc: this.mvcc,
       store: () => this.store,
       hasDiskSpace: () => takesReplicas(this.ports.usage().disk),
-      isDiskFull: () => this.disks.isFull,
+      disk: this.disks,
     });
   }
 
@@ -638,7 +638,6 @@ export abstract class KvNode {
       diskStalls: this.diskStalls,
       disks: this.disks,
       self: this.#self,
-      members: () => [this.#self, ...this.membership.peers],
       isUp: (node) => this.#isUp(node),
     });
   }

@@ -7,6 +7,7 @@ import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { CatalogProblem } from '../../../sql/monitoring/catalog-check.ts';
 import type { Logger } from '../../../base/env/env.ts';
 import type { HttpAnswer, HttpRequest } from '../../../base/env/http.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { NodeStatus } from '../admin/status.ts';
 import type { RoutePorts } from '../console/routes.ts';
 import { answerConsole, isConsolePath } from '../console/routes.ts';
@@ -20,6 +21,8 @@ export interface PagePorts {
   readonly log: Logger;
   readonly node: Pick<QuorateNode, 'whyNotReady' | 'waitsFor' | 'waitReason' | 'measurePeers'>;
   readonly status: () => NodeStatus;
+  /** Asks the other members for their statuses, and returns the JSON texts of those that answer. */
+  readonly peerStatuses: () => Promise<readonly string[]>;
   readonly checkCatalogs: () => Promise<readonly CatalogProblem[]>;
   readonly logIn: (client: PasswordClient) => Promise<PasswordVerdict>;
   /**
@@ -90,17 +93,27 @@ export class NodePages {
       case '/status':
         node.measurePeers();
         return { status: 200, type: 'application/json', body: JSON.stringify(status()) };
+      case '/peer-status': {
+        const statuses = await this.#ports.peerStatuses();
+        return { status: 200, type: 'application/json', body: `[${statuses.join()}]` };
+      }
       case '/catalog-check':
-        return {
-          status: 200,
-          type: 'application/json',
-          body: JSON.stringify(await this.#ports.checkCatalogs()),
-        };
+        return this.#checkCatalogs();
       case '/metrics':
         node.measurePeers();
         return { status: 200, type: 'text/plain; version=0.0.4', body: metricsOf(status()) };
       default:
         return text(404, 'not found');
+    }
+  }
+
+  async #checkCatalogs(): Promise<HttpAnswer> {
+    try {
+      const problems = await this.#ports.checkCatalogs();
+      return { status: 200, type: 'application/json', body: JSON.stringify(problems) };
+    } catch (error) {
+      if (!(error instanceof KvError || error instanceof SqlError)) throw error;
+      return text(503, error.message);
     }
   }
 

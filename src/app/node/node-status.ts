@@ -97,6 +97,9 @@ export function statusOf(node: NodeParts): NodeStatus {
     backups: node.backups?.filter(({ kind }) => kind !== 'restore').map(backupStatus),
     subscriptions: node.subscriptions,
     transactions: node.transactions,
+    blockers: [...node.store.groups()].flatMap(
+      ({ replica }) => replica.leaderState?.recentBlockers.report() ?? [],
+    ),
     counters: countersOf(node),
     histograms: {
       responses: [...node.clients.responseTimes.counts],

@@ -1,7 +1,8 @@
 /**
  * Detects that a node that has started cannot serve any statement. Every statement needs a majority of the quorum
  * clock's acceptors, and the leader of the range that stores the catalog. Other ranges do not count: a load balancer
- * must not drop all nodes because one table is unavailable. A hung or full disk counts if other nodes work without it.
+ * must not drop all nodes because one table is unavailable. A full disk counts, and so does a hung one if other nodes
+ * work without it.
  *
  * An outage is reported only after a grace period in responsive time, so that an election or a stall does not count. It
  * ends as soon as its cause does. While the cluster is healthy, the detector only reads local state, and sends nothing.
@@ -22,6 +23,7 @@ import type { Gateway } from './gateway.ts';
 const OUTAGE_AFTER_MS = 3000;
 /** The local state may be stale. If it shows no leader for this long, the detector asks the range. */
 const PROBE_AFTER_MS = 1500;
+const NO_CATALOG_LEADER = 'this node cannot reach a leader of the range that stores the catalog';
 
 interface OutagePorts {
   readonly env: Env;
@@ -29,9 +31,8 @@ interface OutagePorts {
   readonly clock: QuorumClock;
   readonly store: Store;
   readonly diskStalls: DiskStallMonitor;
-  readonly disks: Pick<DiskMonitor, 'standsAside'>;
+  readonly disks: Pick<DiskMonitor, 'isUnfit'>;
   readonly self: NodeId;
-  readonly members: () => readonly NodeId[];
   readonly gateway: Pick<Gateway, 'kv' | 'router'>;
   /** True for this node, and for the peers that it can reach. */
   readonly isUp: (node: NodeId) => boolean;
@@ -54,16 +55,21 @@ export class OutageDetector {
     const { majority, clock, diskStalls } = this.#ports;
     if (majority.isPartitioned) return 'this node cannot reach a majority of the cluster';
     if (diskStalls.isOvertaken) return 'the disk of this node does not respond';
-    const { disks, self, members } = this.#ports;
-    if (disks.standsAside(members()))
+    const { disks, self } = this.#ports;
+    if (disks.isUnfit)
       return `the disk of node ${self} is full, so its replicas fall behind: free some space on it, or enlarge it`;
     const isClockStuck =
       this.#hasLasted(this.#round?.sinceMs, OUTAGE_AFTER_MS) &&
       this.#round?.number === clock.oldestOpenRound;
     if (isClockStuck) return 'no majority of the quorum clock answers this node';
     if (this.#hasLasted(this.#leaderlessSinceMs, OUTAGE_AFTER_MS) && !this.#seesCatalogLeader())
-      return 'this node cannot reach a leader of the range that stores the catalog';
+      return this.#catalogDiskError()?.message ?? NO_CATALOG_LEADER;
     return undefined;
+  }
+
+  #catalogDiskError(): KvError | undefined {
+    const { router } = this.#ports.gateway;
+    return router.fullReplicasOf(router.find(CATALOG_SPAN.start));
   }
 
   /** Must be called periodically once the node has started. */
@@ -93,7 +99,8 @@ export class OutageDetector {
     const group = store.groupAt(CATALOG_SPAN.start);
     const isInDoubt =
       group?.raft.isLeaderless ?? this.#hasLasted(this.#leaderlessSinceMs, PROBE_AFTER_MS);
-    if (isInDoubt) return false;
+    // A full replica votes, but its leader serves only if the replica takes the first entry of the term.
+    if (isInDoubt || this.#catalogDiskError() !== undefined) return false;
     const { rangeId, replicas } =
       group?.state.descriptor ?? gateway.router.find(CATALOG_SPAN.start);
     const leader = group === undefined ? gateway.router.leaderOf(rangeId) : group.raft.leader;

@@ -42,7 +42,7 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     'Retry later, or [use fewer writers](../operate/overload.md#bulk-writes).',
   ],
   '53100': [
-    'A write would use the disk reserves of a majority of its replicas, or the gateway has no space for scratch files.',
+    'A write would use the disk reserves of a majority of its replicas, a range has no majority without a full node, or the gateway has no space for scratch files.',
     '[Free disk space](../operate/memory-and-disk.md#a-full-disk), or enlarge the disk.',
   ],
   '53200': [

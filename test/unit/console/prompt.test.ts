@@ -128,6 +128,7 @@ beforeAll(async () => {
   const passwords = new PasswordStretcher(nodeClock);
   const pages = new NodePages({
     checkCatalogs: () => Promise.resolve([]),
+    peerStatuses: () => Promise.resolve([]),
     ...({} as Pick<PagePorts, 'node' | 'status'>),
     log: silentLogger,
     logIn: (client) => logInToMonitor(sql.login, client, (...of) => passwords.stretch(...of)),

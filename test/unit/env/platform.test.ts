@@ -17,7 +17,11 @@ import { CallPool } from '../../../src/app/host/workers/call-pool.ts';
 import { promptForPassword } from '../../../src/bin/commands/connect/password-prompt.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
 import { killProcessTree } from '../../../base/env/node/child-signals.ts';
-import { diskSpaceOf, readDiskSpace } from '../../../base/env/node/disk/disk-space.ts';
+import {
+  diskSpaceOf,
+  readDiskSpace,
+  watchDiskSpace,
+} from '../../../base/env/node/disk/disk-space.ts';
 import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 import { renameNow } from '../../../base/env/node/disk/rename.ts';
 import { realClock } from '../../../base/env/node/node-clock.ts';
@@ -117,11 +121,38 @@ describe('a rename over an open file', () => {
 });
 
 describe('the free space', () => {
-  function report(sizes: { bsize: number; frsize: number }): void {
+  function report(sizes: Partial<fs.StatsFs>): void {
     const counts = Object.assign(fs.statfsSync(dir), { blocks: 1000, bavail: 10 }, sizes);
     vi.spyOn(fs, 'statfsSync').mockReturnValue(counts);
     vi.spyOn(fs.promises, 'statfs').mockResolvedValue(counts);
   }
+
+  it.each([
+    [
+      { files: 100, ffree: 2 },
+      { freeBytes: 2 << 20, limitedBy: 'inodes' },
+    ],
+    [{ files: 100, ffree: 50 }, { freeBytes: 10 << 20 }],
+    [{ files: 0, ffree: 0 }, { freeBytes: 10 << 20 }],
+  ])('is limited by the inodes %j', (inodes, expected) => {
+    report({ bsize: 1 << 20, frsize: 1 << 20, ...inodes });
+    expect(diskSpaceOf(dir)).toEqual({ sizeBytes: 1000 << 20, ...expected });
+  });
+
+  it.runIf(process.platform === 'linux')('is zero while a quota refuses writes', async () => {
+    report({ bsize: 4 << 20, frsize: 4 << 20 });
+    const open = vi.spyOn(fs.promises, 'open');
+    open.mockRejectedValue(
+      Object.assign(new Error('quota'), { errno: -os.constants.errno.EDQUOT }),
+    );
+    const space = watchDiskSpace(dir);
+    await expect.poll(space).toMatchObject({ freeBytes: 0, limitedBy: 'quota' });
+    // Not every file system can create a file without a name.
+    open.mockRestore();
+    const file = await fs.promises.open(path.join(dir, 'probe'), 'w');
+    vi.spyOn(fs.promises, 'open').mockResolvedValueOnce(file);
+    await expect.poll(space, { timeout: 20_000 }).toMatchObject({ freeBytes: 40 << 20 });
+  });
 
   it.each([
     ['linux', 16_384],

@@ -83,6 +83,7 @@ async function ask({
   const passwords = new PasswordStretcher(nodeClock);
   const pages = new NodePages({
     checkCatalogs: () => Promise.resolve([]),
+    peerStatuses: () => Promise.resolve([]),
     node,
     status: () => ({ nodeId: 1 }) as ReturnType<PagePorts['status']>,
     log: silentLogger,

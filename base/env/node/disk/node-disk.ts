@@ -22,6 +22,7 @@ import { assert } from '../../../assert.ts';
 import type { Disk, DiskErrorCode, DiskFile } from '../../disk.ts';
 import { DiskError } from '../../disk.ts';
 import { syncDirectory } from './directory-sync.ts';
+import { isOutOfSpace } from './disk-space.ts';
 import { SyncMode } from './sync-mode.ts';
 import { despiteShortage } from '../shortage.ts';
 import { platform } from '../platform.ts';
@@ -303,5 +304,6 @@ function diskError(what: string, error: unknown): unknown {
 
 function errnoOf(error: unknown): string | undefined {
   const code = (error as { code?: unknown } | null | undefined)?.code;
-  return typeof code === 'string' && /^E[A-Z0-9]+$/.test(code) ? code : undefined;
+  if (typeof code === 'string' && /^E[A-Z0-9]+$/.test(code)) return code;
+  return isOutOfSpace(error) ? 'EDQUOT' : undefined;
 }

@@ -16,6 +16,7 @@ import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases
 import { Planner } from '../../../../sql/plan/planner.ts';
 import { GarbageSweeper } from '../../../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { checkCatalogs } from '../../../../sql/monitoring/catalog-check.ts';
+import { QUESTIONS } from '../../../../sql/session/questions.ts';
 import type { StretchPassword } from '../../../../sql/session/session-api.ts';
 import { SqlSessionFactory } from '../../../../sql/node/session-factory.ts';
 import { EngineError } from '../../../../storage/engine/engine.ts';
@@ -524,6 +525,8 @@ function startHttpServer(
     log,
     node,
     status: () => recorder.status(),
+    peerStatuses: async () =>
+      (await node.kv.peers.askPeers(QUESTIONS.status, {})).flatMap((report) => report?.json ?? []),
     checkCatalogs: () => checkCatalogs(node.kv, node.env, AbortSignal.timeout(CATALOG_CHECK_MS)),
     logIn: (client) => logInToMonitor(node.login, client, stretch),
     isOwnName: ownNameCheck(config, certificates),

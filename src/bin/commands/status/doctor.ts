@@ -4,6 +4,7 @@ import { backupNotes } from '../../../app/admin/diagnose-backups.ts';
 import type { Finding } from '../../../app/admin/findings.ts';
 import type { StatusFlags } from '../../cli/client-commands.ts';
 import type { StatusSource } from './survey.ts';
+import { allNodesOf } from './survey.ts';
 import {
   assess,
   findingLine,
@@ -35,7 +36,7 @@ export function runDoctor(
       ...(flags['large-values'] === true ? await largeValueFindings(source) : []),
     ]);
     const notes = [
-      ...backupNotes(survey.nodes.flatMap(({ status }) => status ?? [])),
+      ...backupNotes(allNodesOf(survey).flatMap(({ status }) => status ?? [])),
       ...(isAvailable ? await subscriptionNotes(source, assessment.findings) : []),
     ];
     const problems = assessment.findings.filter(isProblem);

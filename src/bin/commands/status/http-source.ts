@@ -1,10 +1,12 @@
-/** Reads the state of the nodes from their HTTP ports. */
+/** Reads the state of the nodes from their HTTP ports. One of them asks the members that were not named. */
 import fs from 'node:fs';
 import process from 'node:process';
 import type { CatalogProblem } from '../../../../sql/monitoring/catalog-check.ts';
 import { blockageOf } from '../../../app/admin/blocked-process.ts';
 import type { HttpAddress } from '../../../app/admin/query-node.ts';
-import { queryNode, queryStatus } from '../../../app/admin/query-node.ts';
+import { queryNode, queryPeerStatuses, queryStatus } from '../../../app/admin/query-node.ts';
+import type { Finding } from '../../../app/admin/findings.ts';
+import type { QueriedNode } from '../../../app/admin/status.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';
 import { listedNodes, nodeDirOf } from '../../../app/host/directory/host-nodes.ts';
 import { readConfig } from '../../../app/host/directory/node-file.ts';
@@ -51,12 +53,27 @@ export class HttpSource implements StatusSource {
       }),
     );
     this.#ready = this.#addresses.filter((_, i) => nodes[i]?.status?.isReady === true);
-    return { nodes, findings: [] };
+    const others = await this.#askOthers(nodes);
+    return { nodes, others, findings: unseenFindings([...nodes, ...others]) };
+  }
+
+  /** Asks the node that reaches the most members whose status is missing. */
+  async #askOthers(nodes: readonly QueriedNode[]): Promise<readonly QueriedNode[]> {
+    const known = new Set(nodes.map(({ status }) => status?.nodeId));
+    const counts = nodes.map(
+      ({ status }) =>
+        status?.peers.filter(({ nodeId, isUp }) => isUp && !known.has(nodeId)).length ?? 0,
+    );
+    const address = this.#addresses[counts.indexOf(Math.max(1, ...counts))];
+    if (address === undefined) return [];
+    return (await queryPeerStatuses(address))
+      .filter(({ nodeId }) => !known.has(nodeId))
+      .map((status) => ({ address: `node ${status.nodeId} at ${status.host}`, status }));
   }
 
   async checkCatalogs(): Promise<readonly CatalogProblem[]> {
     const [address] = this.#ready;
-    if (address === undefined) return [];
+    if (address === undefined) throw new Error('run this command on a node that is ready');
     const { isOk, text } = await queryNode(address, '/catalog-check', CATALOG_CHECK_MS);
     if (isOk) return JSON.parse(text) as CatalogProblem[];
     throw new Error(text.trim());
@@ -77,6 +94,17 @@ export class HttpSource implements StatusSource {
   close(): void {
     this.#client?.close();
   }
+}
+
+/** Reports the members that are up, but have sent no status. A node that is down or silent has its own finding. */
+function unseenFindings(nodes: readonly QueriedNode[]): readonly Finding[] {
+  const seen = new Set(nodes.map(({ nodeId, status }) => status?.nodeId ?? nodeId));
+  const peers = nodes.flatMap(({ status }) => status?.peers ?? []);
+  const unseen = peers.filter(({ nodeId, isUp }) => isUp && !seen.has(nodeId));
+  return Array.from(new Map(unseen.map(({ nodeId, host }) => [nodeId, host])), ([node, host]) => {
+    const text = `node ${node} is connected, but its status could not be read, so it was not checked: use --url, or run this command on ${host}`;
+    return { id: 'no-metrics', severity: 'warning', node, text };
+  });
 }
 
 export function addressesInDirectory(dir: string): readonly NodeHttpAddress[] {

@@ -26,7 +26,7 @@ export interface NodeRow {
 const STATUS_MS = 10_000;
 const CATALOG_CHECK_MS = 60_000;
 /** A node rejects a login with these SQLSTATEs if it has no majority from which to read the roles. */
-const NO_MAJORITY_CODES = ['57P03', '58000'];
+const NO_MAJORITY_CODES = ['53100', '57P03', '58000'];
 
 export class SqlSource implements StatusSource {
   readonly #connector: Connector;

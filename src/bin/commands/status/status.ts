@@ -60,8 +60,9 @@ export function runStatus(flags: Flags): Promise<number> {
   });
 }
 
-function isShownWithNode({ id, text }: Finding, nodes: readonly SurveyedNode[]): boolean {
-  if (id === 'node-warning' || id === 'node-not-ready') return true;
+function isShownWithNode({ id, node, text }: Finding, nodes: readonly SurveyedNode[]): boolean {
+  if (id === 'node-warning' || id === 'node-not-ready')
+    return nodes.some(({ status }) => status?.nodeId === node);
   return id === 'node-down' && nodes.some(({ address }) => text.startsWith(`${address} `));
 }
 

@@ -7,8 +7,15 @@ import type { WireClient } from '../../../app/client/wire-client.ts';
 export interface Survey {
   /** `host` is the one through which the user reaches the node, if that is known. */
   readonly nodes: readonly (QueriedNode & { readonly host?: string })[];
+  /** The other members, whose statuses one of `nodes` has passed on. */
+  readonly others?: readonly QueriedNode[];
   /** What the source itself has found out. */
   readonly findings: readonly Finding[];
+}
+
+/** Returns every node that the survey has seen, directly or through another. */
+export function allNodesOf({ nodes, others = [] }: Survey): readonly QueriedNode[] {
+  return [...nodes, ...others];
 }
 
 export interface StatusSource {

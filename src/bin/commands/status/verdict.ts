@@ -9,6 +9,7 @@ import { QuorateError } from '../../../../base/errors.ts';
 import type { StatusFlags } from '../../cli/client-commands.ts';
 import { statusSourceOf } from './status-source.ts';
 import type { StatusSource, Survey } from './survey.ts';
+import { allNodesOf } from './survey.ts';
 
 export interface Assessment {
   /** `unknown` if the command could not ask the nodes, for example because its login was rejected. */
@@ -40,7 +41,7 @@ export async function withStatusSource(
 }
 
 export function assess(survey: Survey, more: readonly Finding[] = []): Assessment {
-  const { nodes } = survey;
+  const nodes = allNodesOf(survey);
   const findings = [...diagnose(nodes).findings, ...survey.findings, ...more];
   const statuses = nodes.flatMap(({ status }) => status ?? []);
   if (statuses.length === 0) {

@@ -7,6 +7,7 @@ import { nodeId, rangeId } from '../../../../base/ids.ts';
 import type { NodeId, TxnId } from '../../../../base/ids.ts';
 import type { sessionWait } from '../../../../base/waits.ts';
 import { queueWait } from '../../../../cluster/leader/leader-waits.ts';
+import { RecentBlockers } from '../../../../cluster/leader/recent-blockers.ts';
 import { LockWaiters } from '../../../../cluster/gateway/locks/lock-waiters.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
@@ -52,6 +53,7 @@ function make(
   } as unknown as RangeSender;
   const router = new RangeRouter(env, sender, MEMBERS, {
     isPartitioned: () => isPartitioned,
+    disks: { exhaustedIn: () => [], fullIn: () => [] },
     within: () => Promise.resolve([]),
     locate: () => Promise.resolve(undefined),
   });
@@ -123,7 +125,10 @@ describe('the router', () => {
     expectTypeOf<'lock wait'>().not.toExtend<Parameters<typeof sessionWait>[1]>();
     const prepare = { kind: 'prepare' } as RangeRequest;
     const forever = { blockers: () => [], deadlineMs: Infinity };
-    expect(() => queueWait({}, prepare, 'lock wait', undefined, forever)).toThrow(
+    const leader = {
+      recentBlockers: new RecentBlockers(new SimClock(new SimWorld(1), { skewMs: 0, rate: 1 })),
+    };
+    expect(() => queueWait(leader, prepare, 'lock wait', undefined, forever)).toThrow(
       'waits-for graph',
     );
   });
