@@ -59,12 +59,12 @@ function outageFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   });
 }
 
-/** Names the nodes that stalled in the same minute as one of the events, or in the minute before. */
+/** Names the nodes that stalled in the same minute as the most recent event, or in the minute before. */
 function remedyFor(events: ByMinute, nodes: readonly NodeStatus[]): string {
+  const minute = events.findIndex((count) => count > 0);
   const stalled = nodes.filter((node) => {
     const delays = sumOf([node], 'starvedMs', 'overloadedMs');
-    const near = events.flatMap((count, i) => (count > 0 ? delays.slice(i, i + 2) : []));
-    return totalOf(delays) >= THRESHOLDS.stallMs && totalOf(near) > 0;
+    return totalOf(delays.slice(minute, minute + 2)) >= THRESHOLDS.stallMs;
   });
   if (stalled.length === 0)
     return 'unless a node was stopped, check the logs of the nodes and the network between them';

@@ -282,6 +282,14 @@ it('explains an outage that is over by its cause', () => {
   expect(unrelated).toContain('check the logs');
 });
 
+it.each([
+  { elections: [1, 0, 0, 0, 1], starvedMs: [0, 0, 0, 0, 7000] },
+  { elections: [1], starvedMs: [60, 0, 0, 0, 7000] },
+])('does not blame an earlier stall for the last election: %j', (incidents) => {
+  const found = findings(after(incidents)).find((text) => text.includes('lost leader'));
+  expect(found).toContain('check the logs');
+});
+
 it('tells a node that is kept from running from one that is busy with its own work', () => {
   const lagging = (incidents: Partial<Incidents>) =>
     findings(recently({ ...after(incidents).recent, loopDelayMs: 80 }));
