@@ -34,10 +34,11 @@ export interface KvPeers {
     question: PeerQuestion<Request, Reply>,
     request: NoInfer<Request>,
   ): Promise<Reply | undefined>;
-  /** Asks all other nodes, and returns the replies that arrive in time. */
+  /** Asks all other nodes, and returns the replies that arrive in time. `onSilent` receives the remaining nodes. */
   askPeers<Request extends object, Reply>(
     question: PeerQuestion<Request, Reply>,
     request: NoInfer<Request>,
+    onSilent?: (node: NodeId) => void,
   ): Promise<readonly Reply[]>;
   onQuestion<Request extends object, Reply>(
     question: PeerQuestion<Request, Reply>,

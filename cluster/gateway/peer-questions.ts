@@ -41,9 +41,12 @@ export class PeerQuestions implements KvPeers {
   async askPeers<Request extends object, Reply>(
     question: PeerQuestion<Request, Reply>,
     request: Request,
+    onSilent?: (node: NodeId) => void,
   ): Promise<readonly Reply[]> {
-    const asked = this.#peers().map((peer) => this.askPeer(peer, question, request));
-    return (await Promise.all(asked)).filter((reply) => reply !== undefined);
+    const peers = this.#peers();
+    const replies = await Promise.all(peers.map((peer) => this.askPeer(peer, question, request)));
+    for (const [i, peer] of peers.entries()) if (replies[i] === undefined) onSilent?.(peer);
+    return replies.filter((reply) => reply !== undefined);
   }
 
   onQuestion<Request extends object, Reply>(

@@ -99,8 +99,11 @@ export function localNodeView({ sessions, kv }: NodeSessions): NodeView {
 }
 
 /** Returns the sessions and lock queues of this node and of every peer that responds in time. */
-export async function allNodes(shared: NodeSessions): Promise<readonly NodeView[]> {
-  const others = await shared.kv.peers.askPeers(SESSION_QUESTIONS.sessions, {});
+export async function allNodes(
+  shared: NodeSessions,
+  onSilent?: (node: NodeId) => void,
+): Promise<readonly NodeView[]> {
+  const others = await shared.kv.peers.askPeers(SESSION_QUESTIONS.sessions, {}, onSilent);
   return [localNodeView(shared), ...others];
 }
 

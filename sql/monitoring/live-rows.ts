@@ -44,6 +44,7 @@ import {
   statementStatsRows,
   resetStatementStats,
 } from './statement-stats-rows.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 import { conflictStatsRows, resetConflictStats } from './conflict-stats-rows.ts';
 import { INT8, OID } from '../types/sql-type.ts';
 import { requireExecutePrivilege } from '../session/statements/privilege-checks.ts';
@@ -120,12 +121,14 @@ function canSeeSessionsOf({ settings, roles }: PrivilegeContext): (role: number)
 
 /** Returns the rows of `pg_stat_activity` for all nodes that respond in time. */
 async function activityRows(
-  ctx: PrivilegeContext & SessionWith<'shared.kv' | 'shared.sessions'>,
+  ctx: PrivilegeContext & SessionWith<'warn' | 'shared.kv' | 'shared.sessions'>,
 ): Promise<Iterable<SystemRow>> {
   const micros = (ms: number | undefined): bigint | null =>
     ms === undefined ? null : microsOf(ms);
   const isSeen = canSeeSessionsOf(ctx);
-  const nodes = await allNodes(ctx.shared);
+  const nodes = await allNodes(ctx.shared, (node) =>
+    ctx.warn(SQLSTATE.WARNING, `node ${node} did not report its sessions`),
+  );
   const locks = new LockView(nodes);
   return nodes
     .flatMap((node) => node.sessions)
