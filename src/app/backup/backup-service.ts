@@ -167,15 +167,22 @@ export class BackupService implements Backups {
         damaged.set(manifestOf(error.file), error);
         options.onDamage(error);
       };
-      const chains = await listChains(archive);
+      const onFailure = async (error: unknown): Promise<never> => {
+        if (job !== undefined && error instanceof BackupError)
+          await this.#checks.checkAtRunner(job, options.signal);
+        throw error;
+      };
+      const chains = await listChains(archive).catch(onFailure);
       const own = chainKeysOf(job);
       const result = await verifyArchive(archive, chains, {
         ...options,
         own,
         onDamage,
         droppedIndexOf,
-      });
+      }).catch(onFailure);
       if (job === undefined) return result;
+      if (ownChains(chains, job).length === 0)
+        await this.#checks.checkAtRunner(job, options.signal);
       const lost = await lostNewest(archive, chains, job);
       if (lost !== undefined && !damaged.has(lost.file)) {
         // If the job has written more meanwhile, the manifest may have expired. The listing shows any gap that it

@@ -19,6 +19,7 @@ import type { BackupEnv, BackupHost } from './backup-host.ts';
 import { archiveAt, messageOf } from './backup-host.ts';
 import type { Job, JobChain, JobRows } from './job-rows.ts';
 import { restorablePoint } from './job-rows.ts';
+import { BACKUP_QUESTIONS } from './questions.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /** An incremental backup scrubs this much of its chain. A continuous one does so in each `PAUSE_MAX_MS`. */
@@ -131,7 +132,7 @@ export class JobChecks {
    * because the directory of a one-off backup need not be visible to the others.
    */
   checkIdle(jobs: readonly Job[], signal: AbortSignal): void {
-    const { kv, env } = this.#host;
+    const { kv } = this.#host;
     if (this.#isChecking) return;
     const isOwn = ({ state, runner }: Job): boolean =>
       state === 'active' ? runner === undefined : runner?.nodeId === kv.nodeId;
@@ -149,11 +150,36 @@ export class JobChecks {
     if (job === undefined) return;
     this.#isChecking = true;
     void this.#check(job, must(this.#schedules.get(job.id)), signal)
-      .catch((error: unknown) => {
-        const fields = { location: job.location, error: messageOf(error) };
-        if (!signal.aborted) env.log.warn(fields, 'backup: could not check the files');
-      })
+      .catch((error: unknown) => this.#logFailure(job.location, error, signal))
       .finally(() => (this.#isChecking = false));
+  }
+
+  /**
+   * Has the job's own node check its files at once, after a verification has not found them. The node that verified
+   * cannot decide that they are lost, because it may not see that node's directory.
+   */
+  async checkAtRunner(job: Job, signal: AbortSignal): Promise<void> {
+    const { kv } = this.#host;
+    const { location, runner } = job;
+    if (restorablePoint(job) === undefined) return;
+    if (runner === undefined || runner.nodeId === kv.nodeId) await this.checkNow(location, signal);
+    else await kv.peers.askPeer(runner.nodeId, BACKUP_QUESTIONS.check, { location });
+  }
+
+  /** Checks that the files of a job's newest point exist. It logs a failure, and never rejects. */
+  async checkNow(location: string, signal: AbortSignal): Promise<void> {
+    try {
+      const job = await this.#rows.get(location, signal);
+      if (job === undefined || newestPointOf(job) === undefined) return;
+      await this.#check(job, new CheckSchedule(this.#host, { isRunning: false }), signal);
+    } catch (error) {
+      this.#logFailure(location, error, signal);
+    }
+  }
+
+  #logFailure(location: string, error: unknown, signal: AbortSignal): void {
+    const fields = { location, error: messageOf(error) };
+    if (!signal.aborted) this.#host.env.log.warn(fields, 'backup: could not check the files');
   }
 
   async #check(job: Job, schedule: CheckSchedule, signal: AbortSignal): Promise<void> {

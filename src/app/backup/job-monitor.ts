@@ -3,6 +3,7 @@
  * store. The rows are those that the scheduler has read last. The monitor asks the nodes for their progress only while
  * a job or a restore is active. The node samples its own status regularly, which also starts the checks of idle jobs.
  */
+import { formatTime } from '../../../storage/backup/archive.ts';
 import type { BackupJobStatus } from '../../../base/kv/backups.ts';
 import type { BackupHost } from './backup-host.ts';
 import { sleep } from './backup-host.ts';
@@ -18,6 +19,7 @@ const POLL_MS = 1000;
 const REREAD_MS = 60_000;
 
 export interface MonitoredJob extends Omit<BackupJobStatus, 'restorableTo' | 'resolved'> {
+  readonly restorableTo: string | undefined;
   readonly restorableAgeMs: number | undefined;
   readonly feedLagMs: number | undefined;
 }
@@ -37,6 +39,9 @@ export class JobMonitor {
     this.#host = host;
     this.#scheduler = scheduler;
     this.#checks = checks;
+    host.kv.peers.onQuestion(BACKUP_QUESTIONS.check, ({ location }) =>
+      checks.checkNow(location, this.#abort.signal).then(() => true as const),
+    );
     scheduler.onRead = (rows) => {
       this.#rows = rows;
       this.#readAtMs = host.env.clock.monotonicMs();
@@ -59,6 +64,7 @@ export class JobMonitor {
     const activityAgeMs = Math.round(env.clock.monotonicMs() - this.#activityAtMs);
     return jobStatuses(rows, this.#activity).map(({ restorableTo, resolved, ...job }) => ({
       ...job,
+      restorableTo: restorableTo === undefined ? undefined : formatTime(restorableTo),
       restorableAgeMs: restorableTo === undefined ? undefined : history.ageMsOf(restorableTo),
       feedLagMs:
         resolved === undefined ? undefined : Math.max(0, history.ageMsOf(resolved) - activityAgeMs),

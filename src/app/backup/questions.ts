@@ -1,6 +1,7 @@
 /** The questions that the backup services of the nodes ask each other. */
 import type { BackupJobStatus } from '../../../base/kv/backups.ts';
 import type { PeerQuestion } from '../../../base/kv/peer-question.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 
 /** What only the node knows: the progress of a job or restore that it runs, or why it cannot run a job. */
 export interface Activity extends Pick<
@@ -13,6 +14,7 @@ export interface Activity extends Pick<
 export const BACKUP_QUESTIONS: {
   readonly changed: PeerQuestion<object, true>;
   readonly activity: PeerQuestion<object, readonly Activity[]>;
+  readonly check: PeerQuestion<{ readonly location: string }, true>;
 } = {
   changed: {
     kind: 'backups changed',
@@ -21,5 +23,11 @@ export const BACKUP_QUESTIONS: {
   activity: {
     kind: 'backup activity',
     purpose: 'Report the progress of backup jobs and restores.',
+  },
+  check: {
+    kind: 'check backup',
+    since: SAFE_DEFAULTS_VERSION,
+    timeoutMs: 5000,
+    purpose: 'Check the files of a backup that another node could not verify.',
   },
 };
