@@ -30,7 +30,7 @@ export interface StreamSocket {
   readonly remote: string | undefined;
   /** The server's address and port. */
   readonly local: string | undefined;
-  /** Set by the console. Returns true while the connection runs a report's query. */
+  /** Set by the console. Returns true while the connection logs in or runs a report's query. */
   readonly isUntracked?: () => boolean;
   /** Set by `quorate/testing` for its own in-memory connections, and for a driver that has already logged in. */
   readonly skipsPassword?: boolean;

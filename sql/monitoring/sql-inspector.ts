@@ -121,9 +121,9 @@ export class SqlInspector {
     return roles?.kind === 'roles' && oid !== undefined ? roleWithOid(roles, oid)?.name : undefined;
   }
 
-  /** Returns the lock waits on all nodes that respond in time. */
-  async waits(): Promise<readonly Wait[]> {
-    const nodes = await allNodes(this.#databases.first);
+  /** Returns the lock waits on all nodes that respond in time. `onSilent` receives the remaining nodes. */
+  async waits(onSilent: (node: number) => void): Promise<readonly Wait[]> {
+    const nodes = await allNodes(this.#databases.first, onSilent);
     const sessions = nodes.flatMap((node) => node.sessions);
     const pids = new Map(sessions.flatMap(({ pid, lockIds }) => lockIds.map((id) => [id, pid])));
     const pidsOf = (parties: readonly LockParty[]): readonly number[] =>

@@ -2,15 +2,21 @@
  * Tests the console page in a real browser against a running demo cluster, by acting as a user and checking what the
  * page shows.
  */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { SCENARIOS } from '../../src/app/console/replay.ts';
 import { launchChromium, wantsChromium } from '../support/chromium.ts';
+import { Command } from '../support/command.ts';
 import { ConsolePage, DemoConsole, MARKUP } from '../support/demo-console.ts';
 import { ProcessCluster, until } from '../support/process-cluster.ts';
 import { testActivityTab } from './console-tabs/activity.ts';
 import { testBackupsTab } from './console-tabs/backups.ts';
 import { testDataTab } from './console-tabs/data.ts';
 import { testHealthTab } from './console-tabs/health.ts';
+import { testMissingData } from './console-tabs/missing-data.ts';
+import { testSqlTab } from './console-tabs/sql.ts';
 import { testStatementsTab } from './console-tabs/statements.ts';
 
 describe.skipIf(!wantsChromium())('the console in a browser', () => {
@@ -55,6 +61,9 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     expect(await tab.page.locator('header .user').innerText()).toBe(
       'viewing as quorate (role postgres)',
     );
+    const isCut = (button: { scrollWidth: number; clientWidth: number }): boolean =>
+      button.scrollWidth > button.clientWidth;
+    expect(await tab.page.locator('header .user').evaluate(isCut)).toBe(false);
   });
 
   it("in a partition only the majority commits, and the minority's log turns green after healing", async () => {
@@ -148,6 +157,7 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
   it('replays a scenario, step by step', async () => {
     await tab.go('Replays');
     await tab.press(SCENARIOS['split-vote']);
+    await tab.page.locator('.replays summary:focus').waitFor();
     const slider = tab.page.getByRole('slider');
     expect(await slider.inputValue()).toBe('0');
     await slider.press('End');
@@ -191,6 +201,22 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     await tab.press('Close');
   });
 
+  it('removes the tables and the extension of a tour that a reload has interrupted', async () => {
+    const client = await demo.connect(1);
+    onTestFinished(() => client.close());
+    const leftovers = async (): Promise<unknown> => {
+      const [result] = await client.query(
+        "SELECT (SELECT count(*) FROM pg_tables WHERE tablename LIKE 'tour%') + count(*) FROM pg_extension WHERE extname = 'coord'",
+      );
+      return result?.rows[0]?.[0];
+    };
+    await tab.press('Fencing', tab.panel('Tour'));
+    await tab.page.locator('.tour.resting').waitFor();
+    expect(await leftovers()).toBe('3');
+    await tab.page.reload();
+    await until('the end of its objects', async () => (await leftovers()) === '0');
+  });
+
   it('fits a phone screen, and sends no requests while the page is hidden', async () => {
     const phone = await demo.open({
       viewport: { width: 360, height: 700 },
@@ -221,14 +247,19 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
 
   const shared = () => ({ demo, tab });
   describe('the Health tab', () => testHealthTab(shared));
+  describe('the SQL tab', () => testSqlTab(shared));
   describe('the Statements tab', () => testStatementsTab(shared));
   describe('the Activity tab', () => testActivityTab(shared));
   describe('the Backups tab', () => testBackupsTab(shared));
   describe('the Data tab', () => testDataTab(shared));
+  describe('missing data', () => testMissingData(shared));
 
   it('shows an alert when the server does not respond', async () => {
-    await tab.go('Live');
+    await tab.go('Health');
+    await tab.panel('Warnings').waitFor();
     await demo.stopDemo();
+    await tab.panel('Warnings').getByText('Unknown', { exact: true }).waitFor();
+    await tab.go('Live');
     await tab.page.getByRole('alert').getByText('is not responding').waitFor();
   });
 });
@@ -257,6 +288,64 @@ it.runIf(wantsChromium())(
     await input.press('Enter');
     expect(await tab.panel('SQL').getByRole('cell').innerText()).toBe('ann');
     expect(await tab.panel('Faults').getByRole('button').count()).toBe(0);
+    expect(tab.mishaps).toEqual([]);
+  },
+);
+
+it.runIf(wantsChromium())(
+  'works over HTTPS, with rules that require TLS and passwords',
+  async () => {
+    const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-console-'));
+    onTestFinished(() => fs.rmSync(dir, { recursive: true, force: true }));
+    const [ca, certs] = [path.join(dir, 'ca'), path.join(dir, 'certs')];
+    expect(await new Command(['cert', 'ca', '--certs', ca]).exit).toBe(0);
+    expect(
+      await new Command(['cert', 'node', '127.0.0.1', '--certs', certs, '--ca', ca]).exit,
+    ).toBe(0);
+    const cluster = await ProcessCluster.start({ nodes: 1, flags: ['--certs', certs] });
+    onTestFinished(() => cluster.stop());
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    const admin = await cluster.connect(1);
+    await admin.query("CREATE ROLE ann LOGIN PASSWORD 'secret'");
+    fs.writeFileSync(
+      path.join(cluster.first.dir, 'hba.conf'),
+      'hostssl all all all scram-sha-256\n',
+    );
+    await admin.query('SELECT pg_reload_conf()');
+
+    const origin = `https://127.0.0.1:${cluster.first.httpPort}`;
+    // The browser does not know the cluster's certificate authority.
+    const page = await browser.newPage({ reducedMotion: 'reduce', ignoreHTTPSErrors: true });
+    const tab = new ConsolePage(page, origin);
+    await page.goto(`${origin}/`);
+    await tab.panel('Warnings').getByText('1 of 1 node ready').waitFor();
+    await tab.go('Activity');
+    const form = tab.panel('Log in');
+    await form.getByText('a password is required').waitFor();
+    const logIn = async (password: string): Promise<void> => {
+      await form.getByLabel('user').fill('ann');
+      await form.getByLabel('password').fill(password);
+      await tab.press('Connect', form);
+    };
+    await logIn('wrong');
+    await form.getByText('password authentication failed').waitFor();
+    await logIn('secret');
+    await tab
+      .panel('Running statements')
+      .getByText(/^Hidden: \d+ session/)
+      .waitFor();
+
+    await tab.go('SQL');
+    const input = page.getByRole('textbox', { name: 'SQL' });
+    await input.fill('SELECT current_user, ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()');
+    await input.press('Enter');
+    await tab.panel('SQL').getByText('1 row').waitFor();
+    expect(await tab.panel('SQL').getByRole('cell').allInnerTexts()).toEqual(['ann', 't']);
+    const kept = await page.evaluate(
+      'JSON.stringify([location.href, localStorage, sessionStorage])',
+    );
+    expect(kept).not.toContain('secret');
     expect(tab.mishaps).toEqual([]);
   },
 );

@@ -76,6 +76,11 @@ export class DemoConsole {
     return WireClient.connect({ host: '127.0.0.1', port, user: 'quorate', database });
   }
 
+  /** Removes the files of the backup location `file:NAME`. */
+  loseBackup(name: string): void {
+    fs.rmSync(path.join(this.#dir, 'backups', name), { recursive: true });
+  }
+
   async stopDemo(): Promise<void> {
     this.#demo.child.kill('SIGINT');
     await this.#demo.exit;

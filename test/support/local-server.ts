@@ -28,6 +28,7 @@ import type { NodeMemory } from '../../sql/exec/node-memory.ts';
 export interface LocalServer {
   readonly port: number;
   readonly counters: Counters;
+  readonly statistics: SqlServer['statistics'];
   readonly warnings: readonly LogFields[];
   /** Authentication for clients that do not use the SQL protocol. */
   readonly login: LoginHost;
@@ -91,6 +92,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
   return {
     port,
     counters: env.counters,
+    statistics: server.statistics,
     warnings,
     login,
     sessions,

@@ -32,10 +32,11 @@ export interface PostRoutes {
   '/console/api/session/wait': Route<InSession, QueryAnswer>;
   /** Cancels the session's running statement, which fails with 57014. */
   '/console/api/session/cancel': Route<InSession, Done>;
+  /** Restarts the session's idle time. It runs no statement, so the SQL timeouts still apply. */
+  '/console/api/session/keep': Route<InSession, Done>;
   '/console/api/session/close': Route<InSession, Done>;
   /** Computes a report with the session's privileges. The session must be idle, so use a dedicated one. */
   '/console/api/session/report': Route<InSession & ReportRequest, ReportAnswer<keyof Reports>>;
-  /** Computes the report `overview`. */
   /** Cancels another session's statement or ends that session, if this session has the privilege to do so. */
   '/console/api/session/cancel-other': Route<InSession & Signal, Done>;
   /** Injects a fault. Returns 403 outside a demo. */
@@ -69,7 +70,7 @@ export interface About {
 export interface SessionRequest {
   /**
    * The node to connect to. Outside a demo it must be the node that serves the page. Defaults to that node, or to the
-   * first node that is up.
+   * node that can reach the most others.
    */
   readonly node?: number | undefined;
   /** Defaults to `quorate`. */
@@ -218,6 +219,8 @@ export interface ClusterMetrics {
 /** A backup job or a running restore. */
 export interface BackupJob extends BackupStatus {
   readonly nodeId?: number | undefined;
+  /** The newest restorable point, as `RESTORE ... AS OF SYSTEM TIME` accepts it. */
+  readonly restorableTo?: string | undefined;
   /** Progress of a running full backup or restore. The total is an estimate. */
   readonly doneBytes: number;
   readonly totalBytes: number;

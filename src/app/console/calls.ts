@@ -24,7 +24,7 @@ export interface Caller {
 
 export type SessionCall = { readonly session: string } & (
   | { readonly kind: 'query'; readonly sql: string }
-  | { readonly kind: 'wait' | 'cancel' | 'close' }
+  | { readonly kind: 'wait' | 'cancel' | 'keep' | 'close' }
   | { readonly kind: 'report'; readonly name: string; readonly argument: string | undefined }
   | { readonly kind: 'cancel-other'; readonly signal: Signal }
 );
@@ -88,6 +88,7 @@ export const POSTS: Readonly<Record<keyof PostRoutes, (body: Fields) => Call>> =
   }),
   '/console/api/session/wait': (body) => ({ ...inSession(body), kind: 'wait' }),
   '/console/api/session/cancel': (body) => ({ ...inSession(body), kind: 'cancel' }),
+  '/console/api/session/keep': (body) => ({ ...inSession(body), kind: 'keep' }),
   '/console/api/session/close': (body) => ({ ...inSession(body), kind: 'close' }),
   '/console/api/session/report': (body) => ({
     ...inSession(body),

@@ -85,10 +85,11 @@ export class NodeConsole {
       env: node.env,
       verifyPassword: ports.verifyPassword,
       accept: (socket) => node.accept(socket),
+      countFailedLogin: (sqlState, names) => node.countFailedLogin(sqlState, names),
       cancel: (processId, secret) => node.login.onCancelRequest(processId, secret),
       reports: {
         inspector,
-        notableRanges: () => this.#notableRanges(),
+        notableRanges: (onSilent) => this.#notableRanges(onSilent),
         rulesAdmit: (client, database) => admissionTest(node.login, client, database),
         nowMs: () => node.env.clock.wallMs(),
         yieldIfDue: () => run(work.yieldNow()),
@@ -159,10 +160,10 @@ export class NodeConsole {
     }
   }
 
-  async #notableRanges(): Promise<readonly LedRange[]> {
-    const { transport } = this.#ports.node;
-    const all = await transport.askAll(this.#members(), CONSOLE_MESSAGES.ranges, null);
-    return notable(all.flatMap((ranges) => ranges ?? []));
+  async #notableRanges(onSilent: (node: number) => void): Promise<readonly LedRange[]> {
+    const all = await this.#askEach(CONSOLE_MESSAGES.ranges);
+    for (const { node, answer } of all) if (answer === undefined) onSilent(node);
+    return notable(all.flatMap(({ answer }) => answer ?? []));
   }
 
   async #askEach<Answer>(message: PeerCall<null, Answer>): Promise<readonly NodeAnswer<Answer>[]> {

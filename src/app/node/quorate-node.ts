@@ -17,7 +17,7 @@ import type { NodeStatus } from '../admin/status.ts';
 import { BackupService } from '../backup/backup-service.ts';
 import { JobMemory } from '../backup/job-memory.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import type { RecentError } from '../pgwire/client-statistics.ts';
+import type { ClientNames, RecentError } from '../pgwire/client-statistics.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../pgwire/login/client-login.ts';
 import type { PortSharing } from '../pgwire/server.ts';
@@ -180,6 +180,10 @@ export class QuorateNode extends KvNode {
 
   recentErrors(): readonly RecentError[] {
     return this.#sql.statistics.recentErrors();
+  }
+
+  countFailedLogin(sqlState: string, names: ClientNames): void {
+    this.#sql.statistics.countError(sqlState, names, true);
   }
 
   /** Accepts a SQL connection that did not arrive through the SQL port. */

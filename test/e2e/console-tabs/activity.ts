@@ -68,6 +68,7 @@ export function testActivityTab(shared: () => SharedConsole): void {
   it('shows who blocks whom, and ends the idle session that holds the lock', async () => {
     const { tab } = shared();
     const [holder, waiter] = await twoClients();
+    await holder.query(`SET application_name = '${'W'.repeat(63)}'`);
     await holder.query(`BEGIN; SELECT FROM ${table} WHERE id = 1 FOR UPDATE`);
     const deleted = waiter.query(`DELETE FROM ${table} WHERE id = 1`);
     const wait = tab.panel('Lock waits').getByRole('row', { name: `DELETE FROM ${table}` });
@@ -76,11 +77,19 @@ export function testActivityTab(shared: () => SharedConsole): void {
       /FOR UPDATE\s+postgres in postgres, session \d+, idle in/,
     );
     await tab.panel('Lock contention').getByText(`busy ${MARKUP}`).waitFor();
+    for (const button of await tab.page.getByRole('button', { name: 'End session' }).all()) {
+      const { x = Infinity, width = 0 } = (await button.boundingBox()) ?? {};
+      expect(x + width).toBeLessThan(1280);
+    }
     await tab.press('End session', heldBy);
+    expect(await tab.page.locator(':focus').innerText()).toBe('Keep');
     await tab.press('Disconnect and roll back', heldBy);
+    const confirmation = tab.page.getByText('is being ended');
+    await confirmation.waitFor();
     await deleted;
     await tab.panel('Lock waits').getByText('No session is waiting').waitFor();
-    await tab.press('Dismiss');
+    expect(await tab.page.locator(':focus h2').innerText()).toMatch(/^Lock waits$/i);
+    await confirmation.waitFor({ state: 'detached' });
     expect(await tab.page.locator('main img').count()).toBe(0);
   });
 }

@@ -1,5 +1,5 @@
 /** Browser tests of the Backups tab. console-page.test.ts runs them. */
-import { it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import type { SharedConsole } from '../../support/demo-console.ts';
 
 export function testBackupsTab(shared: () => SharedConsole): void {
@@ -22,5 +22,29 @@ export function testBackupsTab(shared: () => SharedConsole): void {
 
     await client.query("CANCEL BACKUP 'file:shown'");
     await feed.waitFor({ state: 'detached' });
+  });
+
+  it('shows the time to restore to, and a lost backup as soon as any node has verified it', async () => {
+    const { demo, tab } = shared();
+    const clients = await Promise.all([1, 2].map((node) => demo.connect(node)));
+    onTestFinished(() => clients.forEach((client) => client.close()));
+    const [writer, verifier] = clients;
+    await tab.go('Backups');
+    for (const [name, client] of [
+      ['lost', writer],
+      ['gone', verifier],
+    ] as const) {
+      await writer!.query(`BACKUP TO 'file:${name}'`);
+      const job = tab.panel('Backup jobs').getByRole('row', { name: `file:${name}` });
+      const time = await job.locator('[data-name="restorable to"] code').innerText();
+      await client!.query(`SHOW BACKUP TABLES IN 'file:${name}' AS OF SYSTEM TIME '${time}'`);
+
+      demo.loseBackup(name);
+      await expect(client!.query(`VERIFY BACKUP 'file:${name}'`)).rejects.toThrow(`file:${name}`);
+      const [jobs] = await client!.query('SHOW BACKUP JOBS');
+      const row = jobs?.rows.find(([location]) => location === `file:${name}`);
+      expect(row?.at(-1)).toContain('is missing');
+      await tab.panel('Summary').getByText(`file:${name} has a damaged or missing file`).waitFor();
+    }
   });
 }

@@ -105,6 +105,7 @@ beforeAll(async () => {
     env: { ...sql.login.env, scheduler },
     verifyPassword: undefined,
     accept: sql.accept,
+    countFailedLogin: (sqlState, names) => sql.statistics.countError(sqlState, names, true),
     cancel: (id, secret) => sql.login.onCancelRequest(id, secret),
     reports: {
       inspector: sql.sessions.inspector(),
@@ -245,6 +246,12 @@ describe('access to the SQL prompt', () => {
     expect((await query('SELECT current_user')).results[0]?.rows).toEqual([['root']]);
   });
 
+  it('counts a wrong password as one failed login', async () => {
+    const before = sql.counters.sqlLoginsFailed;
+    expect(await codeOf({ user: 'root', password: 'y' })).toBe('28P01');
+    expect(sql.counters.sqlLoginsFailed).toBe(before + 1);
+  });
+
   it('accepts a prohibited password that an older version normalized, as does the shell', async () => {
     await admin.query("CREATE ROLE older LOGIN PASSWORD '\u00e9\u{1f600}'");
     const login = { user: 'older', password: 'e\u0301\u{1f600}' };
@@ -369,6 +376,14 @@ describe('a session', () => {
     for (let i = 0; i < 17; i++) all.push(await open());
     expect(await all[0]!.query('SELECT 1')).toBe(410);
     expect(await all[1]!.query('SELECT 1')).toMatchObject({ state: 'done' });
+  });
+
+  it('closes no session with a transaction to make room', async () => {
+    const { query, ask } = await open();
+    await query('BEGIN');
+    for (let i = 0; i < 16; i++) await open();
+    expect(await query('SELECT 1')).toMatchObject({ transaction: 'open' });
+    await ask('close');
   });
 
   it("lists statements without its own queries, and not from a user's view of the same name", async () => {

@@ -2,7 +2,7 @@
  * The console's top-level component: the header and the tabbed views. A hidden view keeps its state but stops polling.
  */
 import type { ComponentType } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { About } from '../api.ts';
 import { SqlView } from './act/sql-view.tsx';
 import { usePrompt } from './act/use-prompt.ts';
@@ -45,30 +45,50 @@ function shownTab(asked: string, about: About | undefined): string | undefined {
   return about && (about.isDemo && asked !== 'operate' ? 'live' : 'health');
 }
 
+function withDefaults({ user, database, password }: Login, about: About | undefined): Login {
+  return {
+    user: about?.user ?? user ?? (about?.isDemo === true ? DEMO_USER : DEFAULT_NAME),
+    database: database ?? DEFAULT_NAME,
+    password,
+  };
+}
+
+function isSameLogin(a: Login, b: Login): boolean {
+  return a.user === b.user && a.database === b.database && a.password === b.password;
+}
+
 export function App() {
   const [about, setAbout] = useState<About>();
   const [typed, setTyped] = useState<Login>({});
   const [isLoggingIn, setIsLoggingIn] = useState(false);
   const [lastOpened, setLastOpened] = useState<{ typed: Login; role: string }>();
+  const [loginCount, setLoginCount] = useState(0);
+  const userButton = useRef<HTMLButtonElement>(null);
   const failure = usePoll(() => get('/console/api/about'), setAbout, about ? undefined : 1000);
   const shown = shownTab(useLocation().tab, about);
   const login = useMemo(
     (): Login => ({
-      ...typed,
-      user: about?.user ?? typed.user ?? (about?.isDemo === true ? DEMO_USER : DEFAULT_NAME),
-      database: typed.database ?? DEFAULT_NAME,
+      ...withDefaults(typed, about),
       onRole: (role) => setLastOpened({ typed, role }),
     }),
     [typed, about?.user, about?.isDemo],
   );
   const prompt = usePrompt(login);
-  const sessions = useMemo(() => new ViewerSessions(login), [login]);
+  // An unchanged login keeps the prompt's sessions, but lets the tabs retry a login that was refused.
+  const sessions = useMemo(() => new ViewerSessions(login), [login, loginCount]);
   useEffect(() => () => sessions.close(), [sessions, shown]);
-  const onLogin = (next: Login): void => {
+  const onLogin = (next: Login): boolean => {
+    if (!isSameLogin(withDefaults(next, about), login)) {
+      if (!prompt.mayDiscard('Another login ends the SQL sessions.')) return false;
+      setTyped(next);
+    }
+    setLoginCount(loginCount + 1);
+    if (isLoggingIn) userButton.current?.focus();
     setIsLoggingIn(false);
-    setTyped(next);
+    return true;
   };
   const role = lastOpened?.typed === typed ? lastOpened.role : login.user;
+  const viewer = `viewing as ${login.user}${role === login.user ? '' : ` (role ${role})`}`;
   const who = about && (about.node === undefined ? 'demo' : `connected to node ${about.node}`);
   return (
     <>
@@ -86,12 +106,13 @@ export function App() {
         <span class="faint who">{who}</span>
         {about && (
           <button
+            ref={userButton}
             class="user"
+            title={viewer}
             aria-expanded={isLoggingIn}
             onClick={() => setIsLoggingIn(!isLoggingIn)}
           >
-            viewing as {login.user}
-            {role !== login.user && ` (role ${role})`}
+            {viewer}
           </button>
         )}
         <ThemeChoice />

@@ -8,7 +8,8 @@ export interface ViewProps {
   readonly about: About;
   readonly isShown: boolean;
   readonly login: Login;
-  readonly onLogin: (login: Login) => void;
+  /** Returns false if the user chose to keep the current login, to save the prompt's work. */
+  readonly onLogin: (login: Login) => boolean;
   readonly sessions: ViewerSessions;
   readonly prompt: Prompt;
 }

@@ -25,9 +25,9 @@ export class InnerSocket implements StreamSocket {
   #buffered: Buffer[] = [];
   #bufferedBytes = 0;
   #isClosed = false;
-  /** True while the connection runs a report's query. */
-  isReporting = false;
-  readonly isUntracked = (): boolean => this.isReporting;
+  /** True while the connection logs in or runs a report's query. The statistics of clients leave that out. */
+  isConsoleWork = false;
+  readonly isUntracked = (): boolean => this.isConsoleWork;
 
   constructor({ address, encryption }: Caller, scheduler: Scheduler) {
     this.address = address;

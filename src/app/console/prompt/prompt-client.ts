@@ -9,6 +9,7 @@ import type { ServerMessage } from '../../client/server-messages.ts';
 import { ClientError, malformed } from '../../client/server-messages.ts';
 import type { Env } from '../../../../base/env/env.ts';
 import type { StreamSocket } from '../../../../base/env/sockets.ts';
+import type { ClientNames } from '../../pgwire/client-statistics.ts';
 import type { QueryDone, SqlProblem } from '../api.ts';
 import type { Caller } from '../calls.ts';
 import { InnerSocket } from './inner-socket.ts';
@@ -18,6 +19,7 @@ import { QueryOutcome } from './query-outcome.ts';
 export interface ClientPorts {
   readonly env: Env;
   readonly accept: (socket: StreamSocket) => void;
+  readonly countFailedLogin: (sqlState: string, names: ClientNames) => void;
   readonly cancel: (processId: number, secret: Uint8Array) => void;
 }
 
@@ -32,6 +34,8 @@ const NUMBERS: readonly number[] = [20, 21, 23, 26, 700, 701, 1700];
 const TRANSACTIONS: Readonly<Record<string, QueryDone['transaction']>> = { T: 'open', E: 'failed' };
 /** Maximum length of each text field of an error or notice, in characters. */
 const PROBLEM_MAX = 4096;
+/** The SQLSTATE classes with which a node refuses logins during an outage. The tabs retry them at every poll. */
+const OUTAGE = /^5[78]/;
 const NO_COPY = 'the console does not support COPY FROM STDIN: use psql or "quorate import"';
 
 export class PromptClient {
@@ -51,12 +55,17 @@ export class PromptClient {
 
   /** Logs in. Returns the error if the login is rejected, or undefined on success. */
   async logIn({ user, database, password }: Login): Promise<SqlProblem | undefined> {
+    this.#socket.isConsoleWork = true;
     this.#ports.accept(this.#socket);
     // If this fails, so does the login, with the same error.
     if (this.#socket.canEncrypt) await this.#connection.requestTls().catch(() => false);
     const settings = { database, application_name: 'console' };
     const { error } = await this.#connection.logIn({ user, password }, settings);
-    return error && failureOf(error);
+    this.#socket.isConsoleWork = false;
+    const problem = error && failureOf(error);
+    if (error instanceof DatabaseError && problem !== undefined && !OUTAGE.test(problem.code))
+      this.#ports.countFailedLogin(problem.code, { user, database });
+    return problem;
   }
 
   /** The session's process id, or 0 before the login. */
@@ -77,6 +86,10 @@ export class PromptClient {
     return !this.#isClosing && this.#connection.failure === undefined;
   }
 
+  get isInTransaction(): boolean {
+    return this.isOpen && TRANSACTIONS[this.#connection.status] !== undefined;
+  }
+
   /** Runs a query. The connection must be open, and no other query may be running. */
   async query(sql: string, limits?: ResultLimits): Promise<QueryDone> {
     const { clock } = this.#ports.env;
@@ -92,9 +105,9 @@ export class PromptClient {
 
   /** Like `query`, for the console's own SQL, which the statement statistics leave out. */
   async queryForReport(sql: string, limits: ResultLimits): Promise<QueryDone> {
-    this.#socket.isReporting = true;
+    this.#socket.isConsoleWork = true;
     const done = await this.query(sql, limits);
-    this.#socket.isReporting = false;
+    this.#socket.isConsoleWork = false;
     return done;
   }
 

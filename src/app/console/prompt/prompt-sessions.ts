@@ -113,6 +113,8 @@ export class PromptSessions {
       case 'cancel':
         session.client.cancel();
         return { text: 'The statement is being canceled.' } satisfies Done;
+      case 'keep':
+        return { text: 'The session stays open.' } satisfies Done;
       case 'close':
         this.#close(call.session);
         return { text: 'The session is closed.' } satisfies Done;
@@ -195,12 +197,12 @@ export class PromptSessions {
 
   /**
    * Makes sure that another session fits, by closing the owner's least recently used idle one if necessary. Abandoned
-   * pages leave such sessions behind. Returns false if none can be closed.
+   * pages leave such sessions behind. A session in a transaction is not idle. Returns false if none can be closed.
    */
   #evictIdleSession(owner: string): boolean {
     const own = [...this.#sessions].filter(([, session]) => session.owner === owner);
     if (own.length < SESSIONS_PER_OWNER_MAX && this.#sessions.size < SESSIONS_MAX) return true;
-    const [oldest] = own.find(([, { isBusy }]) => !isBusy) ?? [];
+    const [oldest] = own.find(([, { isBusy, client }]) => !isBusy && !client.isInTransaction) ?? [];
     if (oldest !== undefined) this.#close(oldest);
     return oldest !== undefined;
   }

@@ -5,6 +5,8 @@ export interface ActivityReport {
   readonly sessions: readonly BusySession[];
   /** The number of busy sessions that the viewer may see, including those that are not listed. */
   readonly busyCount: number;
+  /** The number of sessions, busy or not, whose activity the viewer may not see. */
+  readonly hiddenCount: number;
   readonly locks: readonly ContendedLock[];
 }
 
@@ -16,6 +18,8 @@ export interface FailuresReport {
   /** The conflicts with the most failures. */
   readonly conflicts: readonly StatementConflicts[];
   readonly conflictsByTable: readonly TableConflicts[];
+  /** The number of rows that each list lacks because they belong to other roles. */
+  readonly hidden: Readonly<Record<'errors' | 'failing' | 'conflicts', number>>;
 }
 
 /** Errors that reached SQL clients, with the same SQLSTATE, user and database. */

@@ -10,6 +10,7 @@ export async function backupsReport(viewer: Viewer, ports: ReportPorts): Promise
   if (!(await isMonitor(viewer))) return {};
   const feeds = viewer.answered('Feeds', await ports.feeds());
   const jobs = ports.backupJobs();
+  if (jobs === undefined) viewer.problems.push('Backup jobs: this node has not read them yet');
   return {
     lists: {
       jobs: viewer.isSuperuser ? jobs : jobs?.map((job) => ({ ...job, error: undefined })),

@@ -20,19 +20,23 @@ function unixMs(column: string): string {
 }
 
 /**
- * Blockers and the sessions `involved` come first. They are listed even if they are idle, as the holder of an advisory
- * lock is.
+ * The first row is the viewer's own session, so that the counts are returned even if no session is busy. Blockers,
+ * blocked sessions and the sessions `involved` come next. They are listed even if they are hidden or idle, as the
+ * holder of an advisory lock is.
  */
 function sessionsQuery(involved: readonly number[]): string {
-  const isInvolved = `(pid = ANY ('{${involved.join()}}'::int[]) OR pid IN (SELECT unnest(blockers) FROM activity))`;
+  const isInvolved = `(pid = ANY ('{${involved.join()}}'::int[]) OR cardinality(blockers) > 0
+    OR pid IN (SELECT unnest(blockers) FROM activity))`;
   return `
     WITH activity AS MATERIALIZED (SELECT *, pg_blocking_pids(pid) AS blockers FROM pg_stat_activity)
-    SELECT count(*) OVER (), pid, usename, rolname, datname, state, left(query, ${QUERY_READ_MAX}), application_name,
+    SELECT count(*) OVER () - 1, (SELECT count(*) FROM activity WHERE state IS NULL),
+      pid, usename, rolname, datname, state, left(query, ${QUERY_READ_MAX}), application_name,
       ${unixMs('clock_timestamp()')}, ${unixMs('query_start')}, ${unixMs('xact_start')}, ${unixMs('backend_start')},
       wait_event, array_to_string(blockers, ' ')
     FROM activity LEFT JOIN pg_roles r ON r.oid = usesysid
-    WHERE (state <> 'idle' OR ${isInvolved}) AND pid <> pg_backend_pid()
-    ORDER BY ${isInvolved} DESC, least(xact_start, query_start) LIMIT ${SESSIONS_LISTED_MAX}`;
+    WHERE pid = pg_backend_pid() OR state <> 'idle' OR ${isInvolved}
+    ORDER BY pid = pg_backend_pid() DESC, ${isInvolved} DESC, least(xact_start, query_start)
+    LIMIT ${1 + SESSIONS_LISTED_MAX}`;
 }
 
 const PROGRESS_QUERY = `
@@ -44,7 +48,7 @@ async function progressByPid(
   viewer: Viewer,
   sessions: readonly Row[],
 ): Promise<ReadonlyMap<number, StatementProgress>> {
-  const isRunning = sessions.some(([, , , , , state]) => state === 'active');
+  const isRunning = sessions.some(([, , , , , , state]) => state === 'active');
   const rows = (isRunning ? await viewer.rows('Progress', PROGRESS_QUERY) : undefined) ?? [];
   return new Map(
     rows.map(([pid, phase, count]) => [Number(pid), { phase: phase ?? '', rows: Number(count) }]),
@@ -55,12 +59,15 @@ export async function busySessions(
   viewer: Viewer,
   { inspector, yieldIfDue }: ReportPorts,
 ): Promise<ActivityReport> {
-  const waits = await inspector.waits();
+  const silent: number[] = [];
+  const waits = await inspector.waits((node) => silent.push(node));
+  viewer.noteSilent('Lock waits', silent);
   const most = waits.toSorted((a, b) => b.waiters.length - a.waiters.length).slice(0, LISTED_MAX);
   const holders = most.flatMap((wait) => wait.holders);
   const involved = [...new Set([...holders, ...most.flatMap(({ waiters }) => waiters)])];
   const sql = sessionsQuery(involved.slice(0, SESSIONS_LISTED_MAX));
-  const rows = (await viewer.rows('Sessions', sql)) ?? [];
+  const [own = [], ...rows] = (await viewer.rows('Sessions', sql)) ?? [];
+  const [busyCount = 0, hiddenCount = 0] = own.map(Number);
   const progress = await progressByPid(viewer, rows);
   const keys = most.map(({ key }) => key);
   const names = await inspector.describeKeys(keys, viewer.signal);
@@ -74,7 +81,8 @@ export async function busySessions(
   }
   return {
     sessions,
-    busyCount: Number(rows[0]?.[0] ?? 0),
+    busyCount,
+    hiddenCount,
     locks: most.map(({ key, isOfTable, ...parties }) => {
       const { table = '', row = '' } = names.get(key) ?? {};
       return { table, row: viewer.isSuperuser && !isOfTable ? row : '', ...parties };
@@ -87,7 +95,7 @@ function sessionOf(
   holdersByWaiter: ReadonlyMap<number, readonly number[]>,
   progress: ReadonlyMap<number, StatementProgress>,
 ): BusySession {
-  const [, id, user, role, database, state, query, application, ...rest] = row;
+  const [, , id, user, role, database, state, query, application, ...rest] = row;
   const [now, queryStart, txnStart, start, wait, blockers] = rest;
   const pid = Number(id);
   const since = (ms: string | null | undefined): number => Math.max(0, Number(now) - Number(ms));
@@ -133,6 +141,8 @@ export async function signalSession(
     startedMs === undefined ? call : `${call} ${guard}`,
   );
   if (rows === undefined) throw new Refusal(403, viewer.problems.join('; '));
+  if (rows.length === 0 && viewer.problems.length > 0)
+    throw new Refusal(503, `the state of session ${pid} is unknown, because a node did not answer`);
   if (rows.length === 0 && !terminate)
     throw new Refusal(404, `that statement of session ${pid} has already ended`);
   if (rows[0]?.[0] !== 't') throw new Refusal(404, `session ${pid} does not exist`);

@@ -13,7 +13,7 @@ const OWN_ROLES = "SELECT rolname FROM pg_roles WHERE pg_has_role(oid, 'usage')"
 export async function clientErrors(
   viewer: Viewer,
   { recentErrors }: ReportPorts,
-): Promise<readonly ClientErrors[]> {
+): Promise<{ readonly visible: readonly ClientErrors[]; readonly hiddenCount: number }> {
   const answers = viewer.answered('Errors', await recentErrors());
   const rows = viewer.isSuperuser ? [] : await viewer.rows('Errors', OWN_ROLES);
   const roles = new Set(rows?.map(([name]) => name));
@@ -21,7 +21,7 @@ export async function clientErrors(
   const sums = new Map<string, ClientErrors>();
   for (const { node, answer } of answers) {
     for (const { sqlState, user, database, isLogin, count, ageMs } of answer) {
-      if (ageMs > WINDOW_MS || !(seesAll || (!isLogin && roles.has(user)))) continue;
+      if (ageMs > WINDOW_MS) continue;
       const key = JSON.stringify([sqlState, user, database, isLogin]);
       const sum = sums.get(key);
       sums.set(key, {
@@ -36,5 +36,8 @@ export async function clientErrors(
       });
     }
   }
-  return [...sums.values()];
+  const visible = [...sums.values()].filter(
+    ({ isLogin, user }) => seesAll || (!isLogin && roles.has(user)),
+  );
+  return { visible, hiddenCount: sums.size - visible.length };
 }

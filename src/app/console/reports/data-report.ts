@@ -35,6 +35,7 @@ export async function dataReport(
   const catalogs = visible.map(({ database }) =>
     new DatabaseKeys(database.oid).span('descriptors'),
   );
+  const silent: number[] = [];
   const [{ measures, ofOthers }, scans, ranges] = await Promise.all([
     measureTables(
       ports,
@@ -42,8 +43,9 @@ export async function dataReport(
       catalogs,
     ),
     ports.inspector.scans(),
-    ports.notableRanges(),
+    ports.notableRanges((node) => silent.push(node)),
   ]);
+  viewer.noteSilent('Ranges', silent);
   const sizes = new Set([...measures.values(), ...ofOthers].map((each) => each?.size));
   if (sizes.has('unavailable')) {
     viewer.problems.push(

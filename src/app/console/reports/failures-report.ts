@@ -29,13 +29,20 @@ const FAILING = `
   ) q LEFT JOIN pg_database d ON d.oid = dbid LEFT JOIN pg_roles r ON r.oid = userid
   WHERE least(by_count, by_time) <= ${LISTED_MAX}`;
 
+const HIDDEN = `
+  SELECT (SELECT count(*) FROM pg_stat_queries WHERE queryid IS NULL AND toplevel AND failures > 0),
+    (SELECT count(*) FROM pg_stat_conflicts WHERE queryid IS NULL)`;
+
 export async function failuresReport(viewer: Viewer, ports: ReportPorts): Promise<FailuresReport> {
   const errors = await clientErrors(viewer, ports);
   const conflicts = ((await viewer.rows('Conflicts', CONFLICTS)) ?? []).map(conflictsOf);
   const failing = ((await viewer.rows('Failing statements', FAILING)) ?? []).map(failingOf);
+  const counts = viewer.isSuperuser ? [] : await viewer.rows('Hidden rows', HIDDEN);
+  const [hiddenFailing = 0, hiddenConflicts = 0] = counts?.[0]?.map(Number) ?? [];
   return {
+    hidden: { errors: errors.hiddenCount, failing: hiddenFailing, conflicts: hiddenConflicts },
     failing: notable(failing, (a, b) => b.failures - a.failures),
-    errors: notable(errors, (a, b) => b.count - a.count),
+    errors: notable(errors.visible, (a, b) => b.count - a.count),
     conflicts: notable(conflicts, worstFirst),
     conflictsByTable: notable(byTable(conflicts), worstFirst),
   };

@@ -26,8 +26,8 @@ export interface NodeAnswer<Answer> {
 /** Sources that check no privileges. A report that uses one must filter for its viewer. */
 export interface ReportPorts {
   readonly inspector: SqlInspector;
-  /** Returns the busiest and largest ranges of all nodes that respond. */
-  readonly notableRanges: () => Promise<readonly LedRange[]>;
+  /** Returns the busiest and largest ranges of all nodes that respond. `onSilent` receives the remaining nodes. */
+  readonly notableRanges: (onSilent: (node: number) => void) => Promise<readonly LedRange[]>;
   /** Returns a test for the databases that the authentication rules admit a client of `ownDatabase` to. */
   readonly rulesAdmit: (
     client: Omit<PasswordClient, 'password'>,

@@ -22,7 +22,7 @@ const agoMs = (column: string): string =>
 /** One row for each node. The other columns are the same in all rows. */
 const STATE = `
   SELECT node_id, state, ${agoMs('min(stats_reset) OVER ()')}, current_setting('pg_stat_statements.track') <> 'none',
-    has_function_privilege('pg_stat_reset_queries()', 'EXECUTE')
+    has_function_privilege('pg_stat_reset_queries()', 'EXECUTE'), pg_has_role('pg_read_all_stats', 'usage')
   FROM pg_stat_query_nodes ORDER BY node_id`;
 const CONFLICTS = `
   SELECT concat(userid, ' ', dbid, ' '), query, sum(failures) FROM pg_stat_conflicts
@@ -83,7 +83,7 @@ export async function statementsReport(
       );
   }
   const [count = 0, visibleCount = 0, totalMs = 0] = (rows[0] ?? []).map(Number);
-  const [, , collectedMs, isCollecting, mayReset] = nodes[0] ?? [];
+  const [, , collectedMs, isCollecting, mayReset, seesAll] = nodes[0] ?? [];
   return {
     statements: rows.slice(0, visibleCount).map((row) => summaryOf(row.slice(3), needs, conflicts)),
     count,
@@ -99,6 +99,7 @@ export async function statementsReport(
     collectedMs: numberOf(collectedMs),
     isCollecting: isCollecting !== 'f',
     mayReset: mayReset === 't',
+    hidesOtherRoles: seesAll === 'f',
   };
 }
 

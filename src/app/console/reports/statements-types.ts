@@ -21,6 +21,8 @@ export interface StatementsReport {
   /** False if collection is turned off for the viewer's session, and so probably for others. */
   readonly isCollecting: boolean;
   readonly mayReset: boolean;
+  /** True if the viewer may see only the statements and suggestions of its own roles. */
+  readonly hidesOtherRoles: boolean;
 }
 
 export interface StatementSummary {

@@ -15,6 +15,8 @@ const REPORT_MAX_MS = 6000;
 const REPORT_LIMITS: ResultLimits = { rows: 50_000, size: 16 << 20 };
 /** Pins the search path, so that no object created by another role runs with the viewer's privileges. */
 const SAFE_SEARCH_PATH = 'SET LOCAL search_path = pg_catalog, pg_temp';
+/** A view warns if it lacks a node's rows. The settings of the viewer's role must not suppress that. */
+const WITH_WARNINGS = 'SET LOCAL client_min_messages = warning';
 
 export class Viewer {
   readonly #client: PromptClient;
@@ -55,12 +57,15 @@ export class Viewer {
 
   /**
    * Runs one statement, and returns its rows. If it fails, returns undefined and notes the error under the title
-   * `what`. Calls must not overlap.
+   * `what`. Warnings are noted too. Calls must not overlap.
    */
   async rows(what: string, sql: string): Promise<readonly Row[] | undefined> {
     const done = this.signal.aborted
       ? undefined
-      : await this.#client.queryForReport(`${SAFE_SEARCH_PATH}; ${sql}`, REPORT_LIMITS);
+      : await this.#client.queryForReport(
+          `${SAFE_SEARCH_PATH}; ${WITH_WARNINGS}; ${sql}`,
+          REPORT_LIMITS,
+        );
     const result = done?.error === undefined ? done?.results.at(-1) : undefined;
     if (result === undefined) {
       const reason = this.signal.aborted ? undefined : done?.error?.message;
@@ -68,6 +73,8 @@ export class Viewer {
     } else if (result.rowsLeftOut > 0) {
       this.problems.push(`${what}: ${result.rowsLeftOut} more rows are not shown`);
     }
+    for (const warning of new Set(done?.notices.map(({ message }) => message)))
+      this.problems.push(`${what}: ${warning}`);
     return result?.rows;
   }
 
@@ -77,8 +84,12 @@ export class Viewer {
     all: readonly { readonly node: number; readonly answer: Answer | undefined }[],
   ): readonly { readonly node: number; readonly answer: Answer }[] {
     const silent = all.filter(({ answer }) => answer === undefined).map(({ node }) => node);
-    if (silent.length > 0) this.problems.push(`${what}: no answer from node ${silent.join(', ')}`);
+    this.noteSilent(what, silent);
     return all.flatMap(({ node, answer }) => (answer === undefined ? [] : { node, answer }));
+  }
+
+  noteSilent(what: string, nodes: readonly number[]): void {
+    if (nodes.length > 0) this.problems.push(`${what}: no answer from node ${nodes.join(', ')}`);
   }
 
   close(): void {

@@ -169,14 +169,18 @@ export class DemoConsole {
         }
         return this.#replays.answer(call.request);
       case 'open':
-        return this.#forward(call.request.node ?? at ?? this.#firstUp(), call, caller);
+        return this.#forward(call.request.node ?? at ?? this.#bestConnected(), call, caller);
       default:
         return this.#forward(Number.parseInt(call.session), call, caller);
     }
   }
 
-  #firstUp(): number {
-    const node = this.#host.nodes().find((id) => this.#channelTo(id) !== undefined);
+  /** Returns the first running node among those with the fewest cut links to other running nodes. */
+  #bestConnected(): number {
+    const up = this.#host.nodes().filter((id) => this.#channelTo(id) !== undefined);
+    const cutEnds = this.#faults.cuts.filter((link) => link.every((id) => up.includes(id))).flat();
+    const cutsAt = (id: number): number => cutEnds.filter((end) => end === id).length;
+    const [node] = up.toSorted((a, b) => cutsAt(a) - cutsAt(b));
     if (node === undefined) throw new Refusal(503, 'no node is up');
     return node;
   }
@@ -306,7 +310,7 @@ export class DemoConsole {
   async #addNodes(): Promise<void> {
     for (let count = this.#host.nodes().length; count < GROWN_NODE_COUNT; count++)
       await this.#host.addNode();
-    const line = this.#channelTo(this.#firstUp());
+    const line = this.#channelTo(this.#bestConnected());
     const isDone = await line?.sendCall<boolean>(
       { kind: 'copies', count: GROWN_NODE_COUNT },
       CALL_MAX_MS,

@@ -99,14 +99,24 @@ function TraceResult({ result }: { result: StatementResult }) {
 }
 
 function Result({ result: { tag, columns, rows, rowsLeftOut } }: { result: StatementResult }) {
-  if (columns.length === 0) return <p class="tag">{tag}</p>;
+  const shown = rows.length === 0 ? 'none shown' : `showing the first ${rows.length}`;
+  const cut =
+    rowsLeftOut > 0 &&
+    ` (${shown}, because the result is too large for the console: select less, or use psql)`;
+  if (columns.length === 0)
+    return (
+      <p class="tag">
+        {tag}
+        {cut}
+      </p>
+    );
   const cells = rows.map((row) => row.map((value) => value ?? <i class="faint">null</i>));
   return (
     <>
       <DataTable label="Result rows" columns={columns} rows={cells} />
       <p class="tag">
         {counted(rows.length + rowsLeftOut, 'row')}
-        {rowsLeftOut > 0 && ` (showing the first ${rows.length})`}
+        {cut}
       </p>
     </>
   );

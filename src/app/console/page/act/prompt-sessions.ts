@@ -3,7 +3,7 @@
  * transactions from one page.
  */
 import type { QueryDone } from '../../api.ts';
-import { Refusal } from '../net/requests.ts';
+import { Refusal, messageOf } from '../net/requests.ts';
 import type { Login } from '../net/sql-session.ts';
 import { SqlSession, isGone } from '../net/sql-session.ts';
 
@@ -15,6 +15,8 @@ export interface PromptAnswer extends QueryDone {
 export class PromptSessions {
   readonly #login: Login;
   readonly #byNode = new Map<number, SqlSession>();
+  /** The nodes whose session has ended, until a statement has run in a new one. */
+  readonly #ended = new Set<number>();
 
   constructor(login: Login) {
     this.#login = login;
@@ -24,8 +26,13 @@ export class PromptSessions {
     return this.#byNode.get(node);
   }
 
-  get hasTransaction(): boolean {
-    return [...this.#byNode.values()].some(({ transaction }) => transaction !== 'idle');
+  get nodesInTransaction(): readonly number[] {
+    return [...this.#byNode.keys()].filter((node) => this.at(node)?.transaction !== 'idle');
+  }
+
+  /** Keeps the nodes from closing the sessions that have a transaction because they are idle. */
+  keepTransactions(): void {
+    for (const node of this.nodesInTransaction) this.at(node)?.keep();
   }
 
   /**
@@ -34,15 +41,19 @@ export class PromptSessions {
    */
   async query(node: number, sql: string): Promise<PromptAnswer> {
     const old = this.at(node);
-    const isInNewSession = old?.transaction === 'idle' && !(await old.isAlive());
-    if (isInNewSession) this.#end(node);
+    if (old?.transaction === 'idle' && !(await old.isAlive())) this.#end(node);
     const session = this.at(node) ?? (await SqlSession.open({ ...this.#login, node }));
     this.#byNode.set(node, session);
     try {
-      return { ...(await session.query(sql)), isInNewSession };
+      return { ...(await session.query(sql)), isInNewSession: this.#ended.delete(node) };
     } catch (error) {
       const isTurnedDown = error instanceof Refusal && error.status !== undefined && !isGone(error);
       if (isTurnedDown) throw error;
+      if (!isGone(error) && session.transaction !== 'idle') {
+        throw new Refusal(
+          `${messageOf(error)}. It is unknown whether this statement took effect, and whether the transaction is still open.`,
+        );
+      }
       this.#end(node);
       throw new Refusal(
         `The session on node ${node} has ended, and any uncommitted changes are rolled back. ` +
@@ -58,5 +69,6 @@ export class PromptSessions {
   #end(node: number): void {
     this.at(node)?.close();
     this.#byNode.delete(node);
+    this.#ended.add(node);
   }
 }

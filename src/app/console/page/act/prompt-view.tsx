@@ -2,6 +2,7 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Login } from '../net/sql-session.ts';
 import { LoginRefusal } from '../net/sql-session.ts';
+import { nodesInWords } from '../parts/format.ts';
 import { LoginForm } from '../parts/login-form.tsx';
 import { Panel } from '../parts/panel.tsx';
 import type { ViewProps } from '../view-props.ts';
@@ -26,6 +27,7 @@ function ShownPrompt({ view: { about, login, onLogin, prompt }, nodes }: Props) 
   const { sessions, exchanges, setNode, node = nodes[0] ?? 1 } = prompt;
   const [isLoggingIn, setIsLoggingIn] = useState(false);
   const transcript = useRef<HTMLDivElement>(null);
+  const loginButton = useRef<HTMLButtonElement>(null);
   useLayoutEffect(() => {
     const last = transcript.current?.lastElementChild;
     if (last instanceof HTMLElement) transcript.current?.scrollTo(0, last.offsetTop);
@@ -41,9 +43,13 @@ function ShownPrompt({ view: { about, login, onLogin, prompt }, nodes }: Props) 
   );
   const transaction = sessions.at(node)?.transaction ?? 'idle';
   const isRunning = exchanges.some((each) => each.node === node && each.answer === undefined);
+  const elsewhere = sessions.nodesInTransaction.filter((id) => id !== node);
   const tools = (
     <>
       {transaction !== 'idle' && <span class="chip">{TRANSACTION_WORDS[transaction]}</span>}
+      {elsewhere.length > 0 && (
+        <span class="chip">transaction open on {nodesInWords(elsewhere)}</span>
+      )}
       <button
         title="Turn tracing on, and draw the last traced transaction"
         disabled={isRunning || transaction !== 'idle'}
@@ -62,14 +68,19 @@ function ShownPrompt({ view: { about, login, onLogin, prompt }, nodes }: Props) 
           ))}
         </select>
       )}
-      <button aria-expanded={isLoggingIn} onClick={() => setIsLoggingIn(!isLoggingIn)}>
+      <button
+        ref={loginButton}
+        aria-expanded={isLoggingIn}
+        onClick={() => setIsLoggingIn(!isLoggingIn)}
+      >
         user {login.user}, database {login.database}
       </button>
     </>
   );
   const logIn = (next: Login): void => {
+    if (!onLogin(next)) return;
     setIsLoggingIn(false);
-    onLogin(next);
+    loginButton.current?.focus();
   };
   return (
     <Panel title="SQL" name="prompt" tools={tools}>

@@ -1,7 +1,7 @@
 /**
  * The state of the SQL prompt. The SQL tab and the Live tab show the same prompt, so a transaction continues in both.
  */
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { hidePasswords } from '../../../../../base/hide-passwords.ts';
 import { messageOf } from '../net/requests.ts';
 import type { Login } from '../net/sql-session.ts';
@@ -11,6 +11,8 @@ import { PromptSessions } from './prompt-sessions.ts';
 import type { InputState } from './sql-input.tsx';
 
 const EXCHANGES_MAX = 20;
+/** Well below the idle time after which a node closes a session. */
+const KEEP_EVERY_MS = 60_000;
 
 export interface Prompt {
   readonly sessions: PromptSessions;
@@ -21,6 +23,10 @@ export interface Prompt {
   readonly node: number | undefined;
   readonly setNode: (node: number) => void;
   readonly run: (node: number, sql: string) => Promise<Exchange['answer']>;
+  /** True while a transaction is open or a statement is running. */
+  readonly isBusy: boolean;
+  /** Asks the user if the prompt is busy. `cause` is a sentence that says what would end its work. */
+  readonly mayDiscard: (cause: string) => boolean;
 }
 
 export function usePrompt(login: Login): Prompt {
@@ -40,7 +46,22 @@ export function usePrompt(login: Login): Prompt {
     setExchanges((all) => all.map((each) => (each === asked ? { ...asked, answer } : each)));
     return answer;
   };
-  return { sessions, exchanges, input, node, setNode, run };
+  const isBusy =
+    sessions.nodesInTransaction.length > 0 || exchanges.some(({ answer }) => answer === undefined);
+  useLayoutEffect(() => {
+    if (!isBusy) return undefined;
+    const timer = setInterval(() => sessions.keepTransactions(), KEEP_EVERY_MS);
+    const askToStay = (event: Event): void => event.preventDefault();
+    addEventListener('beforeunload', askToStay);
+    return () => {
+      clearInterval(timer);
+      removeEventListener('beforeunload', askToStay);
+    };
+  }, [sessions, isBusy]);
+  const mayDiscard: Prompt['mayDiscard'] = (cause) =>
+    !isBusy ||
+    confirm(`${cause} This discards the open transaction or the running statement. Continue?`);
+  return { sessions, exchanges, input, node, setNode, run, isBusy, mayDiscard };
 }
 
 function reasonOf(error: unknown): LoginRefusal | string {

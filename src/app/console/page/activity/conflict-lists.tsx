@@ -4,6 +4,7 @@ import type {
   StatementConflicts,
   TableConflicts,
 } from '../../reports/activity-types.ts';
+import { hiddenRows } from '../parts/empty.tsx';
 import { formatNumber } from '../parts/format.ts';
 import type { Field } from '../parts/list.tsx';
 import { List } from '../parts/list.tsx';
@@ -70,13 +71,16 @@ export function ConflictLists({ report }: { report: FailuresReport }) {
   const note =
     'Failures reached a client as error 40001. Retries and waits only cost time. ' +
     'The counts run from the start of each node, or from pg_stat_reset_conflicts().';
-  if (conflicts.length === 0) return <List title="Conflicts" none={NONE} items={[]} fields={[]} />;
+  const hidden = hiddenRows(report.hidden.conflicts, 'row');
+  if (conflicts.length === 0)
+    return <List title="Conflicts" none={NONE} hidden={hidden} items={[]} fields={[]} />;
   return (
     <>
       <List
         title="Conflicts by table"
         none={NONE}
         note={note}
+        hidden={hidden}
         items={conflictsByTable}
         sortBy="failures"
         fields={[...PLACE, CAUSE, ...COUNTS]}
@@ -85,6 +89,7 @@ export function ConflictLists({ report }: { report: FailuresReport }) {
         title="Conflicts by statement"
         none={NONE}
         note="Another transaction changed what these statements depended on. Details says what helps."
+        hidden={hidden}
         items={conflicts}
         keyOf={keyOf}
         details={({ query, cause }) => <Details query={query}>{ADVICE[cause]}</Details>}

@@ -1,15 +1,17 @@
 /** Lists the errors that clients have received, and the statements that have failed. */
 import type { FailuresReport } from '../../reports/activity-types.ts';
+import { hiddenRows } from '../parts/empty.tsx';
 import { formatNumber, nodesInWords } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
 import { DATABASE, Details, LAST, STATEMENT, USER } from './fields.tsx';
 
-export function ErrorLists({ report: { errors, failing } }: { report: FailuresReport }) {
+export function ErrorLists({ report: { errors, failing, hidden } }: { report: FailuresReport }) {
   return (
     <>
       <List
         title="Errors in the last hour"
         none="No client has received an error."
+        hidden={hiddenRows(hidden.errors, 'error group')}
         items={errors}
         sortBy="count"
         fields={[
@@ -24,11 +26,12 @@ export function ErrorLists({ report: { errors, failing } }: { report: FailuresRe
           LAST,
         ]}
       />
-      {failing.length > 0 && (
+      {failing.length + hidden.failing > 0 && (
         <List
           title="Failing statements"
           none=""
           note="The counts run from the start of each node, or from the last reset of the Statements tab."
+          hidden={hiddenRows(hidden.failing, 'statement')}
           items={failing}
           keyOf={({ query, user, database }) => JSON.stringify([query, user, database])}
           details={({ query }) => <Details query={query} />}

@@ -1,13 +1,15 @@
 /** Lists lock waits and busy sessions, with buttons that cancel a statement or end a session. */
-import { useState } from 'preact/hooks';
+import { useContext, useState } from 'preact/hooks';
 import type {
   ActivityReport,
   BusySession,
   ContendedLock,
   Signal,
 } from '../../reports/activity-types.ts';
+import { IsIncomplete, hiddenRows } from '../parts/empty.tsx';
 import { formatMs, formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
+import { focusPanelOf } from '../parts/panel.tsx';
 import { Statement } from '../parts/statement.tsx';
 import type { Contended } from './contention.ts';
 import { DATABASE, Details } from './fields.tsx';
@@ -27,6 +29,7 @@ interface LockWait {
 const HOLDERS_SHOWN_MAX = 3;
 
 export function LockWaitList({ activity: { locks, sessions }, onSignal }: Props) {
+  const noHolder = useContext(IsIncomplete) ? 'unknown' : 'a transaction without a session';
   const byPid = new Map(sessions.map((session) => [session.pid, session]));
   const sessionsOf = (pids: readonly number[]) => pids.flatMap((pid) => byPid.get(pid) ?? []);
   // Reservations, commits and `coord` locks have no lock queue, so they appear under the name of the wait.
@@ -34,7 +37,12 @@ export function LockWaitList({ activity: { locks, sessions }, onSignal }: Props)
   const others = sessions
     .filter(({ pid, blockedBy }) => blockedBy.length > 0 && !queued.has(pid))
     .map(({ pid, blockedBy, activity }): ContendedLock => {
-      return { table: activity?.wait ?? '', row: '', holders: blockedBy, waiters: [pid] };
+      return {
+        table: activity === undefined ? 'hidden' : (activity.wait ?? ''),
+        row: '',
+        holders: blockedBy,
+        waiters: [pid],
+      };
     });
   const waits = [...locks, ...others].flatMap((lock) =>
     sessionsOf(lock.waiters).map((waiter): LockWait => {
@@ -66,7 +74,7 @@ export function LockWaitList({ activity: { locks, sessions }, onSignal }: Props)
           text: ({ holders }) => holders.map(textOf).join(' '),
           show: ({ holders }) => (
             <>
-              {holders.length === 0 && <span class="faint">a transaction without a session</span>}
+              {holders.length === 0 && <span class="faint">{noHolder}</span>}
               {holders.slice(0, HOLDERS_SHOWN_MAX).map(party)}
               {holders.length > HOLDERS_SHOWN_MAX &&
                 `and ${holders.length - HOLDERS_SHOWN_MAX} more`}
@@ -79,13 +87,14 @@ export function LockWaitList({ activity: { locks, sessions }, onSignal }: Props)
   );
 }
 
-export function SessionList({ activity: { sessions, busyCount }, onSignal }: Props) {
+export function SessionList({ activity: { sessions, busyCount, hiddenCount }, onSignal }: Props) {
   const isCut = busyCount > sessions.length;
   return (
     <List
       title="Running statements and open transactions"
       none="No statement is running, and no transaction is open."
       note={isCut && `These are ${sessions.length} of ${formatNumber(busyCount)} busy sessions.`}
+      hidden={hiddenRows(hiddenCount, 'session')}
       items={sessions.filter(({ activity }) => activity !== undefined && activity.state !== 'idle')}
       keyOf={({ pid }) => pid}
       details={detailsOf}
@@ -175,36 +184,42 @@ function Party({ session, onSignal }: SessionProps) {
   );
 }
 
-/** An idle session has no statement to cancel. Only ending it releases its locks. */
+/**
+ * An idle session has no statement to cancel. Only ending it releases its locks. End session and Keep are one button,
+ * so that it keeps the focus.
+ */
 function Actions({ session: { pid, activity }, onSignal }: SessionProps) {
   const [isAsking, setIsAsking] = useState(false);
-  const end = (): void => {
+  const send = (button: Element, signal: Signal): void => {
+    focusPanelOf(button);
     setIsAsking(false);
-    onSignal({ pid, terminate: true, startedMs: activity?.sessionStartedMs });
+    onSignal(signal);
   };
-  if (isAsking) {
-    return (
-      <span class="tools">
-        <button class="bad" onClick={end}>
-          Disconnect and roll back
-        </button>
-        <button onClick={() => setIsAsking(false)}>Keep</button>
-      </span>
-    );
-  }
+  const cancel: Signal = { pid, startedMs: activity?.queryStartedMs };
+  const end: Signal = { pid, terminate: true, startedMs: activity?.sessionStartedMs };
   return (
     <span class="tools">
-      {(activity === undefined || activity.state === 'active') && (
+      {!isAsking && (activity === undefined || activity.state === 'active') && (
         <button
+          key="cancel"
           aria-label={`Cancel the statement of session ${pid}`}
-          onClick={() => onSignal({ pid, startedMs: activity?.queryStartedMs })}
+          onClick={({ currentTarget }) => send(currentTarget, cancel)}
         >
           Cancel
         </button>
       )}
-      <button aria-label={`End session ${pid}`} onClick={() => setIsAsking(true)}>
-        End session
+      <button
+        key="ask"
+        aria-label={`${isAsking ? 'Keep' : 'End'} session ${pid}`}
+        onClick={() => setIsAsking(!isAsking)}
+      >
+        {isAsking ? 'Keep' : 'End session'}
       </button>
+      {isAsking && (
+        <button key="end" class="bad" onClick={({ currentTarget }) => send(currentTarget, end)}>
+          Disconnect and roll back
+        </button>
+      )}
     </span>
   );
 }

@@ -1,7 +1,9 @@
 /** The Backups tab: backup jobs, change feeds and their lag, and the history that is kept for them. */
+import { useContext } from 'preact/hooks';
 import type { BackupJob } from '../../api.ts';
 import type { BackupLists } from '../../reports/backups-types.ts';
 import { useReport } from '../net/use-report.ts';
+import { Empty, IsIncomplete } from '../parts/empty.tsx';
 import { formatBytes, formatMs } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
 import { ReportView } from '../parts/report-view.tsx';
@@ -16,7 +18,9 @@ export function BackupsView(view: ViewProps) {
     <ReportView view={view} report={report}>
       {({ lists }) =>
         lists === undefined ? (
-          <p class="remark">Only superusers and members of pg_monitor may see backups and feeds.</p>
+          <Empty>
+            Hidden: only superusers and members of pg_monitor may see backups and feeds.
+          </Empty>
         ) : (
           <>
             <Summary lists={lists} />
@@ -34,8 +38,10 @@ export function BackupsView(view: ViewProps) {
 
 function Summary({ lists }: { lists: BackupLists }) {
   const { isTrouble, sentences } = safetyOf(lists);
+  const isIncomplete = useContext(IsIncomplete);
+  const state = isTrouble ? 'trouble' : isIncomplete ? 'unknown' : 'safe';
   return (
-    <section class={isTrouble ? 'safety trouble' : 'safety'} aria-label="Summary">
+    <section class={`safety ${state}`} aria-label="Summary">
       {sentences.map((sentence, i) => (
         <p key={i}>{sentence}</p>
       ))}
@@ -53,6 +59,9 @@ function Jobs({ jobs }: { jobs: readonly BackupJob[] }) {
           <code>BACKUP TO 'file:main' WITH (continuous)</code>.
         </>
       }
+      note={
+        jobs.length > 0 && 'RESTORE … AS OF SYSTEM TIME accepts the time under “restorable to”.'
+      }
       items={jobs}
       fields={[
         { name: 'location', text: ({ location }) => location },
@@ -63,6 +72,10 @@ function Jobs({ jobs }: { jobs: readonly BackupJob[] }) {
           name: 'newest point',
           amount: ({ restorableAgeMs }) => restorableAgeMs,
           format: (ms) => `${formatMs(ms)} ago`,
+        },
+        {
+          name: 'restorable to',
+          show: ({ restorableTo }) => restorableTo && <code>{restorableTo}</code>,
         },
         { name: 'feed lag', amount: ({ feedLagMs }) => feedLagMs, format: formatMs },
       ]}

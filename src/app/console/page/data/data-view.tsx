@@ -83,6 +83,8 @@ function DatabaseList({ databases, chosen, counting, onChoose }: DatabaseListPro
           format: (count) =>
             count > 0 && isTooEarly(counting) ? (
               <span class="faint">too early to say</span>
+            ) : count > 0 && counting.missing.length > 0 ? (
+              <span class="faint">unknown</span>
             ) : (
               formatNumber(count)
             ),

@@ -69,8 +69,7 @@ export function TableList({ view, database, tables }: Props) {
 /** Another database needs new sessions, so the button is disabled while that would roll back the prompt's work. */
 function OpenInSql({ view: { login, onLogin, prompt }, database }: Omit<Props, 'tables'>) {
   const isOther = database !== login.database;
-  const isBusy =
-    prompt.sessions.hasTransaction || prompt.exchanges.some(({ answer }) => answer === undefined);
+  const { isBusy } = prompt;
   const open = (): void => {
     if (isOther) onLogin({ ...login, database });
     location.hash = 'sql';

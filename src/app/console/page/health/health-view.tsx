@@ -61,7 +61,7 @@ export function HealthView({ isShown }: ViewProps) {
   return (
     <div class={problem === undefined ? 'report' : 'report old'}>
       <Alarm failure={problem} isOld />
-      <VerdictView figures={figures} showChart={showChart} />
+      <VerdictView figures={figures} isOld={failure !== undefined} showChart={showChart} />
       <NodeTable figures={figures} />
       <Panel title="History" name="history" tools={windows}>
         {history && history.missing.length > 0 && (

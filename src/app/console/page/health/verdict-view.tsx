@@ -63,10 +63,12 @@ const EVIDENCE: Readonly<Record<Condition, Evidence>> = {
 
 interface Props {
   readonly figures: ClusterMetrics;
+  /** True if the last request failed, so that the figures are old. */
+  readonly isOld: boolean;
   readonly showChart: (chart: string) => void;
 }
 
-export function VerdictView({ figures, showChart }: Props) {
+export function VerdictView({ figures, isOld, showChart }: Props) {
   const { verdict, findings, warnings, members } = figures;
   const ready = members.filter(({ state }) => state === 'ready').length;
   const notices = findings.length - warnings.length;
@@ -80,7 +82,11 @@ export function VerdictView({ figures, showChart }: Props) {
   return (
     <section class={`verdict ${verdict}`} aria-label="Warnings">
       <p role="status">
-        <b>{TITLES[verdict]}</b> <span class="faint">{counts.join(', ')}</span>
+        <b>{isOld ? 'Unknown' : TITLES[verdict]}</b>{' '}
+        <span class="faint">
+          {isOld && 'last seen: '}
+          {counts.join(', ')}
+        </span>
       </p>
       <ul>
         {findings.map(({ id, severity, text }, i) => {

@@ -92,7 +92,13 @@ export function LiveView(view: ViewProps) {
         underLogs={
           <>
             {isAtDemo && (
-              <TourView feed={feed} nodeCount={nodes.length} login={login} onChoose={choose} />
+              <TourView
+                feed={feed}
+                nodeCount={nodes.length}
+                login={login}
+                prompt={view.prompt}
+                onChoose={choose}
+              />
             )}
             <PromptView view={view} nodes={nodes} />
           </>

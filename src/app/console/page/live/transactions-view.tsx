@@ -78,6 +78,9 @@ function Transaction({ txn, owner }: { txn: TxnDetail; owner: TransactionOwner |
           blocked by <code>{waitsFor.join(', ')}</code>
         </span>
       )}
+      {owner !== undefined && owner.query === undefined && (
+        <span class="faint">statement hidden</span>
+      )}
       {owner?.query !== undefined && (
         <span class="statement" title={owner.query}>
           <Statement query={owner.query} lengthMax={STATEMENT_LENGTH_MAX} />

@@ -60,6 +60,10 @@ export class SqlSession {
     }
   }
 
+  keep(): void {
+    postAndForget('/console/api/session/keep', this.id);
+  }
+
   cancel(): void {
     postAndForget('/console/api/session/cancel', this.id);
   }

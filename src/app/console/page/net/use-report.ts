@@ -25,7 +25,7 @@ export interface Polled<Data> {
 
 export function useReport<Name extends keyof Reports>(
   name: Name,
-  { sessions, isShown }: ViewProps,
+  { about, sessions, isShown }: ViewProps,
   { everyMs, argument, database }: Options,
 ): Polled<ReportAnswer<Name>> {
   const subject = useMemo(() => ({}), [sessions, argument, database]);
@@ -41,7 +41,11 @@ export function useReport<Name extends keyof Reports>(
           setRefused(error instanceof LoginRefusal && error.needsOtherLogin ? subject : undefined);
           throw error;
         }),
-    (data) => setLatest({ subject, data: data as ReportAnswer<Name> }),
+    (data) => {
+      // The session's node may be cut off. The demo opens the next session on its best connected node.
+      if (about.node === undefined && data.problems.length > 0) sessions.close();
+      setLatest({ subject, data: data as ReportAnswer<Name> });
+    },
     isShown ? everyMs : undefined,
     topic,
   );

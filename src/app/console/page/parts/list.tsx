@@ -35,6 +35,8 @@ interface Props<Item> {
   readonly none: ComponentChildren;
   /** A sentence that explains the list. */
   readonly note?: ComponentChildren;
+  /** A sentence that says which rows the viewer may not see, if there are any. It replaces `none`. */
+  readonly hidden?: string | undefined;
   readonly tools?: ComponentChildren;
   readonly items: readonly Item[];
   /** Stable row keys. Required if rows contain a button or have details. */
@@ -54,7 +56,7 @@ interface Order {
 const COLLATOR = new Intl.Collator('en', { numeric: true });
 
 export function List<Item>(props: Props<Item>) {
-  const { title, none, note, tools, items, fields, sortBy } = props;
+  const { title, none, note, hidden, tools, items, fields, sortBy } = props;
   const [order, setOrder] = useState<Order>({ name: sortBy, isReversed: false });
   const [search, setSearch] = useState('');
   const [page, setPage] = useState(0);
@@ -83,8 +85,9 @@ export function List<Item>(props: Props<Item>) {
   return (
     <Panel title={title} name="list" tools={[tools, searchField]}>
       {note && <p class="note">{note}</p>}
+      {hidden !== undefined && items.length > 0 && <p class="note">{hidden}</p>}
       {items.length === 0 ? (
-        <Empty>{none}</Empty>
+        <Empty hidden={hidden}>{none}</Empty>
       ) : found.length === 0 ? (
         <p class="empty">Nothing matches the search.</p>
       ) : (

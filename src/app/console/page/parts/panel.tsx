@@ -11,10 +11,15 @@ interface Props {
   readonly children: ComponentChildren;
 }
 
+/** Moves the focus from a button that is about to disappear to its panel. */
+export function focusPanelOf(button: Element): void {
+  button.closest<HTMLElement>('.panel')?.focus({ preventScroll: true });
+}
+
 export function Panel({ title, name, tools, children }: Props) {
   const id = useId();
   return (
-    <section class={`panel ${name}`} aria-labelledby={id}>
+    <section class={`panel ${name}`} aria-labelledby={id} tabIndex={-1}>
       <div class="panel-head">
         <h2 id={id}>{title}</h2>
         {tools}

@@ -42,7 +42,7 @@ export function ReportView<Data extends { readonly problems: readonly string[] }
         </div>
       )}
       {data !== undefined && (
-        <IsIncomplete.Provider value={data.problems.length > 0}>
+        <IsIncomplete.Provider value={data.problems.length > 0 || failure !== undefined}>
           {children(data)}
         </IsIncomplete.Provider>
       )}

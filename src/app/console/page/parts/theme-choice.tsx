@@ -3,6 +3,7 @@
  * browser.
  */
 import { useLayoutEffect, useState } from 'preact/hooks';
+import { storage } from './storage.ts';
 
 const KEY = 'quorate-theme';
 
@@ -26,13 +27,4 @@ export function ThemeChoice() {
       <option value="dark">dark theme</option>
     </select>
   );
-}
-
-/** Returns `localStorage`, or undefined if the browser blocks storage, in which case accessing it throws. */
-function storage(): Storage | undefined {
-  try {
-    return localStorage;
-  } catch {
-    return undefined;
-  }
 }

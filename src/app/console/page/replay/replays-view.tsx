@@ -1,5 +1,5 @@
 /** The Replays tab: lets the user choose a simulator scenario, or a seed in a demo, and shows the player. */
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import type { About, ReplayRequest } from '../../api.ts';
 import { unpackReplay } from '../../packed-replay.ts';
 import type { Replay } from '../../replay.ts';
@@ -13,7 +13,10 @@ export function ReplaysView({ about, isShown }: { about: About; isShown: boolean
   const [request, setRequest] = useState<ReplayRequest>();
   const [isChoosing, setChoosing] = useState(true);
   const outcome = useReplay(request);
+  const summary = useRef<HTMLElement>(null);
   const ask = (next: ReplayRequest): void => {
+    // The pressed button is about to be hidden.
+    summary.current?.focus();
     setRequest(next);
     setChoosing(false);
   };
@@ -31,7 +34,7 @@ export function ReplaysView({ about, isShown }: { about: About; isShown: boolean
         open={isChoosing}
         onToggle={(event) => setChoosing(event.currentTarget.open)}
       >
-        <summary>Choose a scenario</summary>
+        <summary ref={summary}>Choose a scenario</summary>
         <p class="faint">
           Each scenario runs Quorate’s code in a deterministic simulator. It does not affect this
           cluster.

@@ -1,6 +1,7 @@
 /** The statements by total time. Each expands to its full text and its plan. */
 import type { StatementSummary, StatementsReport } from '../../reports/statements-types.ts';
 import { isCommit } from '../../reports/is-commit.ts';
+import { hiddenRows } from '../parts/empty.tsx';
 import { counted, formatMs, formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
 import { Statement } from '../parts/statement.tsx';
@@ -18,8 +19,6 @@ export function StatementList({ report, isTotal }: Props) {
   const notes = [
     count - hiddenCount > statements.length &&
       `These are the top ${statements.length} of ${counted(count - hiddenCount, 'statement')}.`,
-    hiddenCount > 0 &&
-      `Hidden: ${counted(hiddenCount, 'statement')} of other roles. Members of pg_read_all_stats see all.`,
     statements.length > 0 &&
       'Work is computation at the gateway. Waiting is for locks, reservations, disks and other nodes. A trace in the SQL tab shows which.',
   ];
@@ -28,6 +27,7 @@ export function StatementList({ report, isTotal }: Props) {
       title="Statements"
       none={isTotal ? 'No statement has run.' : 'No statement has run in the last five minutes.'}
       note={notes.filter(Boolean).join(' ')}
+      hidden={hiddenRows(hiddenCount, 'statement')}
       items={statements}
       keyOf={({ key }) => key}
       sortBy="total time"

@@ -1,5 +1,5 @@
 /** The Statements tab: which statements take the most time, and which indexes they lack. */
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import type { StatementsReport } from '../../reports/statements-types.ts';
 import { messageOf, post } from '../net/requests.ts';
 import { useReport } from '../net/use-report.ts';
@@ -40,7 +40,7 @@ export function StatementsView(view: ViewProps) {
               <code>none</code>.
             </p>
           )}
-          <SuggestedIndexes suggestions={data.suggestions} />
+          <SuggestedIndexes {...data} />
           <StatementList report={data} isTotal={isTotal} />
         </>
       )}
@@ -75,7 +75,9 @@ function DatabaseChoice({ report, database, onChange }: ChoiceProps) {
 function Reset({ view, onDone }: { readonly view: ViewProps; readonly onDone: () => void }) {
   const [isAsking, setAsking] = useState(false);
   const [failure, setFailure] = useState<string>();
+  const toggle = useRef<HTMLButtonElement>(null);
   const reset = (): void => {
+    toggle.current?.focus();
     setAsking(false);
     const sql = 'SELECT pg_catalog.pg_stat_reset_queries()';
     void view.sessions
@@ -96,7 +98,9 @@ function Reset({ view, onDone }: { readonly view: ViewProps; readonly onDone: ()
         {failure}
       </span>
       {isAsking && <button onClick={reset}>Discard the statistics of all databases</button>}
-      <button onClick={() => setAsking(!isAsking)}>{isAsking ? 'Keep them' : 'Reset'}</button>
+      <button ref={toggle} onClick={() => setAsking(!isAsking)}>
+        {isAsking ? 'Keep them' : 'Reset'}
+      </button>
     </span>
   );
 }

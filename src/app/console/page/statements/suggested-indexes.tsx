@@ -1,6 +1,6 @@
 /** The indexes that would save the most time, each with the evidence for it and a statement to copy. */
 import { useRef, useState } from 'preact/hooks';
-import type { IndexSuggestion } from '../../reports/statements-types.ts';
+import type { IndexSuggestion, StatementsReport } from '../../reports/statements-types.ts';
 import { Empty } from '../parts/empty.tsx';
 import { counted, formatMs, formatNumber } from '../parts/format.ts';
 import { Panel } from '../parts/panel.tsx';
@@ -8,11 +8,12 @@ import { Statement } from '../parts/statement.tsx';
 
 const SHOWN_AT_FIRST = 3;
 
+const HIDDEN = 'Hidden: any suggestions for the statements of other roles.';
+
 export function SuggestedIndexes({
   suggestions,
-}: {
-  readonly suggestions: readonly IndexSuggestion[];
-}) {
+  hidesOtherRoles,
+}: Pick<StatementsReport, 'suggestions' | 'hidesOtherRoles'>) {
   const [showsAll, setShowsAll] = useState(false);
   const toggle = suggestions.length > SHOWN_AT_FIRST && (
     <button aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
@@ -22,8 +23,11 @@ export function SuggestedIndexes({
   return (
     <Panel title="Suggested indexes" name="suggestions" tools={toggle}>
       {suggestions.length === 0 && (
-        <Empty>No statement has scanned many rows that an index would have skipped.</Empty>
+        <Empty hidden={hidesOtherRoles ? HIDDEN : undefined}>
+          No statement has scanned many rows that an index would have skipped.
+        </Empty>
       )}
+      {suggestions.length > 0 && hidesOtherRoles && <p class="faint">{HIDDEN}</p>}
       <ul>
         {suggestions.slice(0, showsAll ? undefined : SHOWN_AT_FIRST).map((each) => (
           <Suggestion key={`${each.database}\0${each.command}`} suggestion={each} />

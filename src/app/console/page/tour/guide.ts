@@ -27,6 +27,8 @@ export interface GuidePorts {
   readonly login: Login;
   readonly signal: AbortSignal;
   readonly onLines: (lines: readonly Line[]) => void;
+  /** Receives the statements that would undo the step, whenever they change. */
+  readonly onCleanUps: (statements: readonly string[]) => void;
   readonly onChoose: (ranges: readonly number[]) => void;
   /** Resolves when the user chooses to continue. */
   readonly whenContinued: () => Promise<void>;
@@ -118,6 +120,7 @@ export class Guide {
   /** Registers a statement that runs however the step ends. The statements run in reverse order. */
   cleanUpWith(sql: string): void {
     this.#cleanUps.unshift(sql);
+    this.#ports.onCleanUps(this.#cleanUps);
   }
 
   /** Runs the registered statements in a new session, because those of a stopped step may still be busy. */
@@ -126,6 +129,7 @@ export class Guide {
     const session = await SqlSession.open(this.#ports.login);
     try {
       for (const sql of this.#cleanUps) rowsOf(await session.query(sql));
+      this.#ports.onCleanUps([]);
     } finally {
       session.close();
     }

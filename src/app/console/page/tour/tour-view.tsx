@@ -1,5 +1,6 @@
 /** The guided tour's panel: the list of steps, the current step's narration so far, and a button to continue. */
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Prompt } from '../act/use-prompt.ts';
 import type { SnapshotFeed } from '../live/snapshot-feed.ts';
 import type { Login } from '../net/sql-session.ts';
 import { Panel } from '../parts/panel.tsx';
@@ -12,22 +13,28 @@ interface Props {
   readonly feed: SnapshotFeed;
   readonly nodeCount: number;
   readonly login: Login;
+  readonly prompt: Prompt;
   readonly onChoose: (ranges: readonly number[]) => void;
 }
 
-export function TourView({ feed, nodeCount, login, onChoose }: Props) {
+export function TourView({ feed, nodeCount, login, prompt, onChoose }: Props) {
   const [{ step, phase, lines }, setState] = useState(CLOSED);
   const [tour] = useState(
     () =>
       new Tour({ feed, onChoose, onChange: (more) => setState((old) => ({ ...old, ...more })) }),
   );
+  useEffect(() => void tour.removeEarlier(login), []);
   const story = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => story.current?.scrollTo(0, story.current.scrollHeight), [lines]);
 
   const isBusy = phase === 'playing' || phase === 'resting';
+  const play = (chosen: Step): void => {
+    if (prompt.mayDiscard('The tour stops nodes and cuts their links.'))
+      void tour.play(chosen, login);
+  };
   const choose = (chosen: Step): void => {
     if (isBusy) return;
-    if (nodeCount >= chosen.nodesMin) void tour.play(chosen, login);
+    if (nodeCount >= chosen.nodesMin) play(chosen);
     else setState({ step: chosen, phase: 'needsNodes', lines: [tooFew(chosen, nodeCount)] });
   };
   const next = step && STEPS[STEPS.indexOf(step) + 1];
@@ -35,10 +42,7 @@ export function TourView({ feed, nodeCount, login, onChoose }: Props) {
     if (isBusy) return ['Continue', phase === 'resting' ? () => tour.goOn() : undefined];
     if (phase === 'broken') return ['Try again', () => choose(current)];
     if (phase === 'needsNodes') {
-      return [
-        'Add nodes',
-        current.nodesMin === 5 ? () => void tour.play(current, login) : undefined,
-      ];
+      return ['Add nodes', current.nodesMin === 5 ? () => play(current) : undefined];
     }
     return next ? ['Next step', () => choose(next)] : ['Finish', () => void tour.close()];
   };

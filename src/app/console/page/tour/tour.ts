@@ -1,9 +1,10 @@
 /** The tour's state and the user's actions: play a step, continue, stop, and close. Closing drops the tour's table. */
 import { messageOf } from '../net/requests.ts';
 import type { Login } from '../net/sql-session.ts';
-import { SqlSession } from '../net/sql-session.ts';
 import { newTableName } from './bank.ts';
 import type { GuidePorts, Line } from './guide.ts';
+import type { Leftovers } from './leftovers.ts';
+import { removeLeftovers, saveLeftovers, savedLeftovers } from './leftovers.ts';
 import { playStep } from './play-step.ts';
 import type { Step } from './steps.ts';
 
@@ -20,14 +21,23 @@ interface TourPorts extends Pick<GuidePorts, 'feed' | 'onChoose'> {
   readonly onChange: (change: Partial<TourState>) => void;
 }
 
+interface TourTable {
+  readonly name: string;
+  readonly login: Login;
+}
+
 export class Tour {
   readonly #ports: TourPorts;
-  #table: { readonly name: string; readonly login: Login } | undefined;
+  #table: TourTable | undefined;
+  #cleanUps: readonly string[] = [];
   #stopper = new AbortController();
   #goOn: (() => void) | undefined;
 
   constructor(ports: TourPorts) {
     this.#ports = ports;
+    addEventListener('pagehide', () => {
+      if (this.#table !== undefined) saveLeftovers(this.#leftoversOf(this.#table));
+    });
   }
 
   async play(step: Step, login: Login): Promise<void> {
@@ -35,12 +45,14 @@ export class Tour {
     const table = (this.#table ??= { name: newTableName(), login });
     this.#stopper = new AbortController();
     onChange({ step, phase: 'playing', lines: [] });
+    await this.removeEarlier(login);
     const isDone = await playStep(step, table.name, {
       feed,
       onChoose,
       login: table.login,
       signal: this.#stopper.signal,
       onLines: (lines) => onChange({ lines }),
+      onCleanUps: (statements) => (this.#cleanUps = statements),
       whenContinued: () => {
         onChange({ phase: 'resting' });
         return new Promise((resolve) => (this.#goOn = resolve));
@@ -65,19 +77,28 @@ export class Tour {
     onChange(CLOSED);
     if (table === undefined) return;
     onChoose([]);
-    const problem = await drop(table.name, table.login).catch(messageOf);
-    if (problem === undefined) return;
-    const text = `Could not drop table ${table.name}: ${problem}`;
-    onChange({ lines: [{ kind: 'failed', text }] });
+    const leftovers = this.#leftoversOf(table);
+    this.#cleanUps = [];
+    await this.#remove(leftovers, table.login);
   }
-}
 
-/** Drops the tour's table. Returns the error message if the statement fails. */
-async function drop(table: string, login: Login): Promise<string | undefined> {
-  const session = await SqlSession.open(login);
-  try {
-    return (await session.query(`DROP TABLE IF EXISTS ${table}`)).error?.message;
-  } finally {
-    session.close();
+  /** Removes what the tours of closed or reloaded pages have left behind. */
+  async removeEarlier(login: Login): Promise<void> {
+    for (const each of savedLeftovers()) {
+      if (each.table !== this.#table?.name) await this.#remove(each, login);
+    }
+  }
+
+  #leftoversOf({ name, login }: TourTable): Leftovers {
+    return { database: login.database, table: name, cleanUps: this.#cleanUps };
+  }
+
+  /** The leftovers are saved first, in case the page closes meanwhile. */
+  async #remove(leftovers: Leftovers, login: Login): Promise<void> {
+    saveLeftovers(leftovers);
+    const problem = await removeLeftovers(leftovers, login).catch(messageOf);
+    if (problem === undefined) return;
+    const text = `Could not drop table ${leftovers.table}: ${problem}`;
+    this.#ports.onChange({ lines: [{ kind: 'failed', text }] });
   }
 }
