@@ -18,6 +18,13 @@ export function allocationFailure(bytes: number): SqlError {
   });
 }
 
+export function noRoomForMessage(bytes: number): SqlError {
+  return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+    detail: `A message of ${bytes} bytes has waited too long for memory, or has paused while others waited.`,
+    hint: 'Retry when fewer large values are being sent, or give the node more memory with --memory.',
+  });
+}
+
 export function heapExhausted(): SqlError {
   return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
     detail: "The node's heap is nearly full.",

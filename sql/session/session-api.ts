@@ -19,7 +19,6 @@ import type { ReplicationChannel } from './replication-channel.ts';
 import type { ClientWait, SessionEncryption } from '../activity/known-session.ts';
 import type { Notification } from '../notifications/queue-rows.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
-import type { StatementMemory } from '../exec/node-memory.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';
@@ -180,7 +179,7 @@ export interface Session {
   mayRetry?(): boolean;
   readonly scratch?: ScratchFiles | undefined;
   /** Opens an account in the SQL budget for the connection's buffers. The caller must end it. */
-  openMemory?(): StatementMemory;
+  openMemory?(): BufferMemory;
 
   /** Returns the context for decoding parameters. It is valid only for the current message. */
   reading(): ReadContext;
@@ -437,4 +436,14 @@ export interface SessionFactory {
 export interface SqlAddress {
   readonly host: string;
   readonly port: number;
+}
+
+/** A connection's account in the node's SQL budget. */
+export interface BufferMemory {
+  readonly node: { readonly bytesMax: number; readonly freeBytes: number };
+  /** Returns false if `bytes` do not fit. */
+  take(bytes: number): boolean;
+  giveBack(bytes: number): void;
+  /** Gives back everything. */
+  end(): void;
 }

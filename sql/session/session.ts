@@ -23,6 +23,7 @@ import {
 import { descriptionOf, StatementRunner } from './statements/statement-runner.ts';
 import type {
   BoundStatement,
+  BufferMemory,
   ClientTimeouts,
   DecodeArguments,
   DecodeParameters,
@@ -55,7 +56,6 @@ import { Portal } from './run/portal.ts';
 import { portalOfCall } from './run/function-call.ts';
 import { isOfTransaction } from './state/session-portals.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
-import type { StatementMemory } from '../exec/node-memory.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -147,7 +147,7 @@ export class QuorateSession implements Session {
     return this.#ctx.scratch;
   }
 
-  openMemory(): StatementMemory {
+  openMemory(): BufferMemory {
     return this.#ctx.keptMemory.forStatement();
   }
 

@@ -3,7 +3,8 @@
  * statement, and output that the client has not read. Most connections never have any, and get no such account.
  */
 import { threshold } from '../../../../base/thresholds.ts';
-import { type StatementMemory, nodeIsFull } from '../../../../sql/exec/node-memory.ts';
+import { noRoomForMessage } from '../../../../sql/errors/out-of-memory.ts';
+import type { BufferMemory } from '../../../../sql/session/session-api.ts';
 import type { FrontendDecoder } from '../frontend-decoder.ts';
 import type { Upload, UploadQueue } from './upload-queue.ts';
 
@@ -13,7 +14,7 @@ export const BACKLOG_STEP_BYTES = threshold('connection-memory.BACKLOG_STEP_BYTE
 const BACKLOG_FREE_FRACTION = 1 / 2;
 
 export interface ConnectionMemoryPorts {
-  readonly memory: StatementMemory;
+  readonly memory: BufferMemory;
   readonly uploads: UploadQueue;
   readonly decoder: FrontendDecoder;
   /** Called when `isWaiting` has become false. */
@@ -45,7 +46,7 @@ export class ConnectionMemory {
       memory,
       missingBytes: () => decoder.missingBytes,
       onDecided: (isAdmitted) => {
-        if (!isAdmitted) decoder.refuseLong(nodeIsFull(memory.node, 'long message'));
+        if (!isAdmitted) decoder.refuseLong(noRoomForMessage(decoder.longBytes));
         this.isWaiting = false;
         onRoom();
       },

@@ -6,7 +6,7 @@
  */
 import type { Env, Timer } from '../../../../base/env/env.ts';
 import { threshold } from '../../../../base/thresholds.ts';
-import type { StatementMemory } from '../../../../sql/exec/node-memory.ts';
+import type { BufferMemory } from '../../../../sql/session/session-api.ts';
 
 /** A longer message is charged only this much, and so runs alone. The heap gauge guards its real size. */
 const UPLOADS_FRACTION = 1 / 4;
@@ -21,7 +21,7 @@ const CHECK_MS = 100;
 
 export interface Upload {
   readonly bytes: number;
-  readonly memory: StatementMemory;
+  readonly memory: BufferMemory;
   /** Returns the bytes that have yet to arrive. */
   missingBytes(): number;
   /** Called unless the upload is admitted at once. It can be refused after it has been admitted. */
