@@ -2,9 +2,6 @@
  * The heap gauge of a real process. V8 reports live objects and garbage as one number, so when that number is near the
  * limit, the gauge forces a collection and measures again. V8's own collections run much earlier, so this happens only
  * when the heap really is filling up. If too much is still live, the gauge evicts caches before it refuses.
- *
- * Refusing work must cost less than doing it. So the collections that end in a refusal get only a share of the time.
- * Beyond that share, the gauge assumes that the heap is as full as after the last one.
  */
 import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
@@ -29,15 +26,6 @@ const EXHAUSTED_MS = 20;
 /** The part of the caches that each round of eviction keeps. Each round costs a full collection. */
 const KEPT_FRACTIONS = [2 / 3, 0];
 
-/** Collections that end in a refusal may take this share of the time, and `FUTILE_BURST_MS` more. */
-const FUTILE_SHARE = 1 / 20;
-const FUTILE_BURST_MS = 1000;
-
-interface HeapUse {
-  readonly used_heap_size: number;
-  readonly external_memory: number;
-}
-
 export interface HeapLimits {
   /** The limit for V8's old space. */
   readonly heapBytes: number;
@@ -51,12 +39,8 @@ export class V8HeapGauge implements HeapGauge {
   #collect: (() => void) | undefined;
   #exhaustedUntilMs = 0;
   #tightUntilMs = 0;
-  /** When the time of all refusals so far will be within their share, and the heap after the last one. */
-  #repaidAtMs = 0;
-  #refusedAt: HeapUse | undefined;
 
-  constructor(limits: HeapLimits, caches?: CacheMemory, collect?: () => void) {
-    this.#collect = collect;
+  constructor(limits: HeapLimits, caches?: CacheMemory) {
     this.#caches = caches;
     this.#limits = limits;
   }
@@ -88,30 +72,19 @@ export class V8HeapGauge implements HeapGauge {
 
   #fits(bytes: number, { collectAbove, refuseAbove }: Thresholds): boolean {
     if (this.#fractionWith(bytes) <= collectAbove) return true;
-    const startMs = performance.now();
-    const isOverdrawn = (this.#repaidAtMs - startMs) * FUTILE_SHARE > FUTILE_BURST_MS;
-    if (isOverdrawn && this.#fractionWith(bytes, this.#refusedAt) > refuseAbove) return false;
-    if (this.#makeRoom(bytes, refuseAbove)) return true;
-    const costMs = (performance.now() - startMs) / FUTILE_SHARE;
-    this.#repaidAtMs = Math.max(this.#repaidAtMs, startMs) + costMs;
-    this.#refusedAt = v8.getHeapStatistics();
-    return false;
-  }
-
-  #makeRoom(bytes: number, fractionMax: number): boolean {
     this.#collect ??= garbageCollector();
     this.#collect();
     for (const fraction of KEPT_FRACTIONS) {
-      if (this.#fractionWith(bytes) <= fractionMax) return true;
+      if (this.#fractionWith(bytes) <= refuseAbove) return true;
       if (this.#caches === undefined || this.#caches.bytes === 0) return false;
       this.#caches.shrinkTo(this.#caches.bytes * fraction);
       this.#collect();
     }
-    return this.#fractionWith(bytes) <= fractionMax;
+    return this.#fractionWith(bytes) <= refuseAbove;
   }
 
-  #fractionWith(bytes: number, use: HeapUse = v8.getHeapStatistics()): number {
-    const { used_heap_size: used, external_memory: external } = use;
+  #fractionWith(bytes: number): number {
+    const { used_heap_size: used, external_memory: external } = v8.getHeapStatistics();
     const { heapBytes, totalBytes } = this.#limits;
     return Math.max((used + bytes) / heapBytes, (used + external + bytes) / totalBytes);
   }

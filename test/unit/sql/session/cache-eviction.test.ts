@@ -64,22 +64,6 @@ it('evicts caches before it reports a full heap', () => {
   expect(caches.bytes).toBe(0);
 });
 
-it('the heap gauge spends a twentieth of the time on refusals, and still admits what fits', () => {
-  let [nowMs, collectingMs] = [0, 0];
-  const statistics = { ...v8.getHeapStatistics(), used_heap_size: 60 * MIB };
-  const heap = vi.spyOn(v8, 'getHeapStatistics').mockReturnValue(statistics);
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  onTestFinished(() => [heap, clock].forEach((spy) => spy.mockRestore()));
-  const collect = (): void => {
-    nowMs += 100;
-    collectingMs += 100;
-  };
-  const gauge = new V8HeapGauge({ heapBytes: 100 * MIB, totalBytes: Infinity }, undefined, collect);
-  for (; nowMs < 200_000; nowMs += 10) expect(gauge.hasRoomFor(30 * MIB)).toBe(false);
-  expect(Math.round(collectingMs / 1000)).toBe(11);
-  expect(gauge.hasRoomFor(10 * MIB)).toBe(true);
-});
-
 it.each([
   [50, false],
   [75, true],
