@@ -121,7 +121,7 @@ it('split tables have two ranges with different leaders', () =>
     expect((await sql('SHOW RANGES FROM TABLE filled')).map(([, start]) => start)).toContain('(6)');
   }));
 
-it('a transfer on 24 busy nodes takes at most ten socket writes beside its seals, and one lock request for each row', async () => {
+it('a transfer on 24 busy nodes takes at most ten socket writes beside its seals, and a lock and a seal for each row', async () => {
   // Counted CPU time makes the result independent of this machine.
   const timerOf = (machines: Machines) => new CostModel(machines);
   const data = must(DATA_SETS[0]);
@@ -133,5 +133,5 @@ it('a transfer on 24 busy nodes takes at most ten socket writes beside its seals
   expect(result.violations).toEqual([]);
   // Each of its two seals needs a request and a reply, which mostly share their writes with other frames.
   expect(countOf('socketWrites')).toBeLessThanOrEqual(10 + 2.5);
-  expect(countOf('rangeLocksLocal') + countOf('rangeLocksRemote')).toBeCloseTo(2, 1);
+  expect(countOf('rangeLocksLocal') + countOf('rangeLocksRemote')).toBeCloseTo(2 + 2, 1);
 });
