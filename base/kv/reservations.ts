@@ -37,6 +37,8 @@ export interface ReservingSession {
   /** How long the transaction may be idle while others wait for it. */
   readonly reservationTimeoutMs: number;
   readonly lockTimeoutMs: number;
+  /** Whether its blocks queue for hot spans. */
+  readonly takesTurns: boolean;
   /** Returns undefined if the running statement must not reserve rows of the table. */
   rightOf(tableId: number, reservesAll: boolean): ReservationRight | undefined;
 }

@@ -493,7 +493,8 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   #mayTakeTurns(tableId: number): boolean {
     const { contention } = this.#txn.services;
     if (contention.setMode(tableId) !== undefined || contention.isOff('order')) return false;
-    const right = this.#txn.options.session?.rightOf(tableId, false);
+    const { session } = this.#txn.options;
+    const right = session?.takesTurns === true ? session.rightOf(tableId, false) : undefined;
     return right !== undefined && right.policyRole === undefined;
   }
 

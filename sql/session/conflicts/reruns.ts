@@ -9,6 +9,7 @@ import type {
 } from '../../../base/kv/reservations.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Execution } from '../../plan/execution.ts';
+import type { SharedState } from '../node/shared-state.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import type { BlockStatement } from './block-statement.ts';
@@ -28,6 +29,7 @@ type RerunContext = Parameters<typeof reservationRightOf>[0] & {
       }
     | undefined;
   readonly statement: BlockStatement | undefined;
+  readonly shared: Pick<SharedState, 'observer'>;
   readonly settings: Settings;
   readonly keptMemory: SessionMemory;
 };
@@ -77,6 +79,11 @@ export class Reruns implements ReservingSession {
 
   get lockTimeoutMs(): number {
     return this.#ctx.settings.parsed.lockTimeoutMs;
+  }
+
+  /** Blocks that take turns run one after the other, and then skip the writes that a search for races needs. */
+  get takesTurns(): boolean {
+    return this.#ctx.shared.observer?.isOn !== true;
   }
 
   rightOf(tableId: number, reservesAll: boolean): ReservationRight | undefined {
