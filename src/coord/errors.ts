@@ -30,6 +30,7 @@ export const SQLSTATE = {
   FAILED_TRANSACTION: '25P02',
   INVALID_TERMINATION: '2D000',
   OUTCOME_UNKNOWN: '40003',
+  DISK_FULL: '53100',
   NOT_RELEASED: '55000',
   LOCK_TIMEOUT: '55P03',
   LEASE_ENDED: '55Q02',
@@ -52,9 +53,13 @@ export function isNodeFailure(error: unknown): boolean {
   return NODE_FAILURES.includes(codeOf(error));
 }
 
-/** Whether a transaction that failed before its COMMIT should run again. */
+/**
+ * Whether a transaction that failed before its COMMIT should run again. A range that needs a node with a full disk
+ * serves again as soon as another node has restarted.
+ */
 export function isTransient(error: unknown): boolean {
-  return isNodeFailure(error) || CONFLICTS.includes(codeOf(error));
+  const code = codeOf(error);
+  return isNodeFailure(error) || CONFLICTS.includes(code) || code === SQLSTATE.DISK_FULL;
 }
 
 /** Returns an error from the server unchanged, and turns an error of the socket or the driver into 08006. */
