@@ -12,6 +12,7 @@
  * must have no others.
  */
 import { InvariantViolation } from '../assert.ts';
+import { bulkSizes } from '../bulk-sizes.ts';
 import { asBuffer } from '../bytes.ts';
 import { WITH_REFERENCES } from '../packed-rows.ts';
 import type { Key } from '../span.ts';
@@ -120,6 +121,15 @@ export function totalSize(references: readonly LargeValue[]): number {
 /** Returns the size of a stored value together with the large values that it references. */
 export function wholeSize(key: Key, value: Uint8Array): number {
   return value.length + totalSize(referencesOf(key, value));
+}
+
+/** Returns the total size of the values that a row has inside it, and that are long enough to be stored outside. */
+export function longValueBytes(value: Uint8Array): number {
+  let bytes = 0;
+  visitEntries(asBuffer(value), 0, value.length, (_id, _kind, from, to) => {
+    if (mayBeLargeValue(to - from, bulkSizes.rowBytesMax.value)) bytes += to - from;
+  });
+  return bytes;
 }
 
 /** Returns the row with the contents of some of its references in their place. */

@@ -77,7 +77,8 @@ const JSONB_READS =
   /^(->|#>|@>|<@|@\?|@@|\?[|&]?|IS_JSON|JSON_(EXISTS|VALUE|QUERY|TABLE)|jsonb_(path_.*|exists.*|contain.*|extract_path|array_elements|each))$/;
 /** Calls that produce one row at a time. The `json` parser and the record reader check the heap themselves. */
 const JSON_SETS = /^jsonb?_(array_elements|each|object_keys|(to|populate)_recordset)/;
-const JSON_SET_FACTOR = 4;
+/** For those calls, and for casts of JSON from and to text. */
+const JSON_FACTOR = 4;
 /** The default factor. One byte of text can become an array element or a JSON node. */
 const TEXT_FACTOR = 48;
 /** The default factor for arrays and rows, whose size already includes the overhead of their elements. */
@@ -96,7 +97,7 @@ export function factorOf(name: string, types: readonly SqlType[]): number {
   const large = types.filter(mayBeLarge);
   if (large.length === 0 || PART_ACCESS.test(name) || COMPARISONS.has(name)) return 0;
   if (types[0]?.name === 'jsonb' && JSONB_READS.test(name)) return COPY_FACTOR;
-  if (JSON_SETS.test(name)) return JSON_SET_FACTOR;
+  if (JSON_SETS.test(name)) return JSON_FACTOR;
   // `jsonb || jsonb` decodes both values, so the small factor of `||` does not apply.
   const known = name === '||' && large[0]?.name === 'jsonb' ? undefined : FACTORS.get(name);
   const areLists = large.every(({ element, fields }) => (element ?? fields) !== undefined);
@@ -187,7 +188,12 @@ export function guardedCast<Context>(
   to: SqlType,
 ): (value: Datum, ctx: Context) => Datum {
   if (STRING_TYPES.has(from.name) && STRING_TYPES.has(to.name)) return guarded(apply, COPY_FACTOR);
+  if (isJsonOrString(from) && isJsonOrString(to)) return guarded(apply, JSON_FACTOR);
   return guarded(apply, Math.min(factorOf('', [from]), CAST_FACTOR));
+}
+
+function isJsonOrString({ name }: SqlType): boolean {
+  return name === 'json' || name === 'jsonb' || STRING_TYPES.has(name);
 }
 
 export function guarded<Context>(

@@ -171,7 +171,7 @@ export class SystemTableRows {
       const row = [...this.#make(each)];
       if (this.#rowIdAt >= 0) row[this.#rowIdAt] = rowId++;
       const pieces = codec.primaryPieces(row);
-      encoded.push({ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) });
+      encoded.push({ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row, Infinity) });
       for (const index of codec.indexes) encoded.push(must(index.entry(row, pieces)));
     }
     return encoded;

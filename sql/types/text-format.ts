@@ -69,7 +69,9 @@ export function isPlainString(type: SqlType): boolean {
 }
 
 function requireHeapToParse(type: SqlType, text: string): void {
-  if (!isPlainString(type) && type.name !== 'bytea') requireHeap(text.length * PARSING_BYTES);
+  // The JSON parser checks the heap itself as it finds more elements.
+  const isCopied = isPlainString(type) || ['bytea', 'json', 'jsonb'].includes(type.name);
+  if (!isCopied) requireHeap(text.length * PARSING_BYTES);
 }
 
 function textFormatOf(type: SqlType): TextFormat {

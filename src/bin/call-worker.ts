@@ -44,7 +44,10 @@ function exitWithParent(parentId: number): void {
   const watch = `setInterval(() => {
     if (process.ppid !== ${parentId}) process.kill(process.pid, 'SIGKILL');
   }, 500)`;
-  new Worker(watch, { eval: true }).on('error', () => undefined).unref();
+  // By default the thread would map 512 MiB for its code, which counts against `ulimit -d`.
+  new Worker(watch, { eval: true, resourceLimits: { codeRangeSizeMb: 16 } })
+    .on('error', () => undefined)
+    .unref();
 }
 
 const heapBytes = Number(process.argv[2]);

@@ -76,10 +76,6 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
   it.each<[what: string, statements: () => string[]]>([
     ['one long text', () => [`SELECT upper(repeat('x', 250000000))`]],
     ['one long binary value', () => [`SELECT repeat('x', 100000000)::bytea`]],
-    [
-      'a stored row',
-      () => [`CREATE TEMP TABLE t (v text)`, `INSERT INTO t VALUES (repeat('x', 30000000))`],
-    ],
     ['a long message', () => [`SELECT '${'x'.repeat(100_000_000)}'`]],
     ['one long array', () => [`SELECT string_to_array(repeat('ab ', 8000000), ' ')`]],
     ['an array of one long text', () => [`SELECT array_fill(repeat('x', 1000000), ARRAY[400])`]],

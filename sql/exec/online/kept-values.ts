@@ -6,7 +6,7 @@
 import { must } from '../../../base/assert.ts';
 import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { LargeValue } from '../../../base/kv/value-references.ts';
-import { referencesOf, withContents } from '../../../base/kv/value-references.ts';
+import { referencesOf, wholeSize, withContents } from '../../../base/kv/value-references.ts';
 import type { Key } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { unfetchedDatum, type Row } from '../../types/datum.ts';
@@ -68,13 +68,13 @@ export class KeptValues {
 
   /** Encodes the conversion of `rows[at]`. Throws `NeedsLargeValues` if a kept value has moved to another column. */
   encode(row: Row, at: number): Uint8Array {
-    const { copyKey, kept } = must(this.rows[at]);
+    const { key, value, copyKey, kept } = must(this.rows[at]);
     const own = row.map((datum) => {
       if (!(datum instanceof UnfetchedValue)) return datum;
       return unfetchedDatum(
         must(kept.find(({ columnId }) => columnId === datum.reference.columnId)),
       );
     });
-    return this.#writer.encodeUpdated(copyKey, own);
+    return this.#writer.encodeUpdated(copyKey, own, wholeSize(key, value));
   }
 }

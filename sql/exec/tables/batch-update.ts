@@ -88,7 +88,9 @@ function* tryPutRows(ports: BatchUpdatePorts, updates: readonly RowUpdate[]): St
   let part = codec.tryPack(
     rows,
     pieces,
-    rows.some(hasUnfetched) ? encoded(codec, updates, rows) : undefined,
+    rows.some(hasUnfetched) ? encoded(codec, updates) : undefined,
+    // Large rows are encoded again below, and compared with their former sizes.
+    Infinity,
   );
   if (part !== undefined && hasLargeRow(part)) {
     part = codec.packed(pieces, packRows(yield* writesKeepingValues(ports.txn, codec, updates)));
@@ -97,13 +99,12 @@ function* tryPutRows(ports: BatchUpdatePorts, updates: readonly RowUpdate[]): St
   return part !== undefined;
 }
 
-function encoded(
-  codec: TableCodec,
-  updates: readonly RowUpdate[],
-  rows: readonly Row[],
-): PackedValues {
+function encoded(codec: TableCodec, updates: readonly RowUpdate[]): PackedValues {
   return packRows(
-    updates.map(({ key }, i) => ({ key, value: codec.encodeUpdated(key, must(rows[i])) })),
+    updates.map(({ key, before, after }) => ({
+      key,
+      value: codec.encodeUpdated(key, after, before),
+    })),
   );
 }
 

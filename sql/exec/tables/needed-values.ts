@@ -17,7 +17,6 @@ import { checksOf } from '../../compile/table-checks.ts';
 import type { Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
 import { partitionKeyOrdinals } from './partition-routes.ts';
-import { checkGrownRows } from './row-size.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf, ordinalOf } from './table-codec.ts';
 import { unfetchedDatum } from '../../types/datum.ts';
@@ -160,12 +159,10 @@ export function* writesKeepingValues(
   updates: readonly StoredUpdate[],
 ): Steps<KvRow[]> {
   const rows = yield* keepingLargeValues(txn, codec, updates);
-  const writes = updates.map(({ key }, i) => ({
+  return updates.map(({ key, before }, i) => ({
     key,
-    value: codec.encodeUpdated(key, must(rows[i])),
+    value: codec.encodeUpdated(key, must(rows[i]), before),
   }));
-  yield* checkGrownRows(txn, codec, writes);
-  return writes;
 }
 
 export function* writeKeepingValues(

@@ -131,7 +131,9 @@ function* sameRows(
   let at = 0;
   return keys.map((key, i) => {
     const value = key === undefined ? undefined : values[at++];
-    return value && Buffer.compare(value, codec.encodeValue(must(rows[i]))) === 0 ? key : undefined;
+    return value && Buffer.compare(value, codec.encodeValue(must(rows[i]), value.length)) === 0
+      ? key
+      : undefined;
   });
 }
 

@@ -227,13 +227,13 @@ export function updateWrites(
 ): UpdateWrites {
   const keepsKey = areIdenticalAt(codec.primaryOrdinals, before, after);
   if (keepsKey && indexes.length === 0)
-    return { unused: NONE, writes: [{ key, value: codec.encodeUpdated(key, after) }] };
+    return { unused: NONE, writes: [{ key, value: codec.encodeUpdated(key, after, before) }] };
   const oldPieces = codec.piecesOfKey(key);
   const newPieces = keepsKey ? oldPieces : codec.primaryPieces(after);
   const isMoved = oldPieces !== newPieces;
   const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
   const unused = isMoved ? [newKey] : [];
-  const writes: KeyWrite[] = [{ key: newKey, value: codec.encodeUpdated(newKey, after) }];
+  const writes: KeyWrite[] = [{ key: newKey, value: codec.encodeUpdated(newKey, after, before) }];
   if (isMoved) writes.push({ key, value: null });
   const all = { unused, writes };
   for (let i = 0; i < indexes.length; i++)

@@ -1,53 +1,39 @@
 /**
- * Limits the size of a row with all its large values. An update handles only the values that it changes, but a backup,
- * a rewrite and a change feed need the whole row in memory, several times over.
+ * The one limit on the size of a written row. A copy, a backup, a rewrite and a change feed need the whole row in memory,
+ * several times over, so the limit is low enough for all of them.
+ *
+ * Only long values count. The size of a row is then the same in every table, whatever its key and its column ids.
  */
-import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import { heapSizeBytes } from '../../../base/heap-gauge.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
-import {
-  beginsWithReferences,
-  referencesOf,
-  totalSize,
-} from '../../../base/kv/value-references.ts';
-import type { Key } from '../../../base/span.ts';
-import { wait, type Steps } from '../../../base/steps.ts';
+import { heapSizeBytes, makeHeapRoomFor } from '../../../base/heap-gauge.ts';
+import { longValueBytes } from '../../../base/kv/value-references.ts';
+import type { PackedValues } from '../../../base/packed-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { TableCodec } from './table-codec.ts';
 
-/** A node can write a row of about this fraction of its heap at once. */
-const HEAP_SHARE = 0.1;
+const MIB = 1 << 20;
+const HEAP_SHARE = 1 / 20;
 /** Half of the largest message between nodes. */
-const ROW_BYTES_MAX = 128 << 20;
+const ROW_BYTES_MAX = 128 * MIB;
+/** A smaller row is below the limit of every node, and needs no check. */
+export const LARGE_ROW_BYTES = threshold('row-size.LARGE_ROW_BYTES', MIB, 16);
+/** The copies of a written row on its way through the transaction, the Raft log and the memtable. */
+const WRITE_COPIES = 5;
 
 /**
- * Throws if an update that keeps some large values makes its row too large. A row from an earlier release or a larger
- * node may be too large already, and can be changed in any way that adds no large value's worth of bytes.
+ * Throws if a row of `bytes` is above the limit. A row from an earlier release or a larger node may be above it already,
+ * and can be changed in any way that does not exceed its `formerBytes`.
  */
-export function* checkGrownRows(
-  txn: Pick<KvTxn, 'getMany'>,
-  { table, keyFence }: TableCodec,
-  writes: readonly KvRow[],
-): Steps<void> {
-  const bytesMax = Math.floor(Math.min(ROW_BYTES_MAX, heapSizeBytes() * HEAP_SHARE));
-  for (const { key, value } of writes) {
-    const bytes = beginsWithReferences(value) ? wholeBytesOf(key, value) : 0;
-    if (bytes <= bytesMax) continue;
-    const [old] = yield* wait(txn.getMany([key], keyFence));
-    if (bytes > wholeBytesOf(key, old) + bulkSizes.rowBytesMax.value)
-      throw rowTooBig(table, bytes, bytesMax);
-  }
-}
-
-function wholeBytesOf(key: Key, value: Uint8Array | undefined): number {
-  return (value?.length ?? 0) + totalSize(referencesOf(key, value));
-}
-
-function rowTooBig(table: TableDescriptor, bytes: number, bytesMax: number): SqlError {
+export function checkRowSize(
+  table: TableDescriptor,
+  bytes: number,
+  formerBytes: () => number,
+): void {
+  const bytesMax = Math.min(ROW_BYTES_MAX, Math.ceil((heapSizeBytes() * HEAP_SHARE) / MIB) * MIB);
+  if (bytes <= bytesMax || bytes <= formerBytes()) return;
   const more = bytesMax < ROW_BYTES_MAX ? ', or give the node more memory with --memory' : '';
-  return new SqlError(
+  throw new SqlError(
     SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
     `row is too big: size ${bytes}, maximum size ${bytesMax}`,
     {
@@ -56,4 +42,23 @@ function rowTooBig(table: TableDescriptor, bytes: number, bytesMax: number): Sql
       hint: `Store the large values in several rows${more}.`,
     },
   );
+}
+
+/** Checks an encoded row before it is written. Its copies lie outside the heap, so a full heap does not refuse it. */
+export function admitRow(
+  table: TableDescriptor,
+  value: Uint8Array,
+  formerBytes: () => number,
+): void {
+  checkRowSize(table, longValueBytes(value), formerBytes);
+  makeHeapRoomFor(value.length * WRITE_COPIES);
+}
+
+export function admitRows(table: TableDescriptor, rows: PackedValues, formerBytes: number): void {
+  const { values, valueStarts } = rows;
+  for (let row = 1; row < valueStarts.length; row++) {
+    const [from = 0, to = 0] = [valueStarts[row - 1], valueStarts[row]];
+    if (to - from > LARGE_ROW_BYTES.value)
+      admitRow(table, values.subarray(from, to), () => formerBytes);
+  }
 }

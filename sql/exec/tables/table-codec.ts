@@ -13,7 +13,6 @@
  * Primary key pieces are copied between keys unchanged, so going from an index entry to its row needs no decoding.
  * INCLUDE columns are also stored in the value: see entry-values.ts.
  */
-import { makeHeapRoomFor } from '../../../base/heap-gauge.ts';
 import type { PackedPart, PackedRows, PackedValues } from '../../../base/packed-rows.ts';
 import { allOf, keyedValues } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -42,13 +41,18 @@ import { invertedKeysOf } from '../indexes/inverted-keys.ts';
 import { generatorOf, generatedValue } from '../../compile/generated-values.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { entryValueEncoder, piecesIn, rowKeyIn, entryValueWith } from '../indexes/entry-values.ts';
-import { requireHeap } from '../../errors/out-of-memory.ts';
+import { LARGE_ROW_BYTES, admitRow, admitRows, checkRowSize } from './row-size.ts';
 import { isVectorIndex } from '../../catalog/tables/vector-indexes.ts';
 import { VectorLists } from '../nearest/vector-lists.ts';
 import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
 import { intervalSectionsOf } from '../../catalog/tables/interval-sections.ts';
 import { IntervalKeys } from '../indexes/interval-keys.ts';
-import { WITH_REFERENCES, withReferences } from '../../../base/kv/value-references.ts';
+import {
+  longValueBytes,
+  totalSize,
+  WITH_REFERENCES,
+  withReferences,
+} from '../../../base/kv/value-references.ts';
 import { mayBeLarge } from '../../rowcodec/row-value-read.ts';
 import {
   NeedsLargeValues,
@@ -79,22 +83,9 @@ export interface RowReader {
 
 /** The most cached readers per table. Each distinct set of columns needs its own reader. */
 const READERS_MAX = threshold('table-codec.READERS_MAX', 1024, 1);
-const LARGE_ROW_BYTES = threshold('table-codec.LARGE_ROW_BYTES', 1 << 20, 16);
-/**
- * The number of copies of a written row that are made on its way through the transaction, the Raft log and the
- * memtable.
- */
-const WRITE_COPIES = 5;
-/**
- * The number for the rewrite of a stored row. It is lower, so that the node that has accepted a row can also rewrite
- * it, although the stored row and its decoded form are in memory then.
- */
-const REWRITE_COPIES = 2;
 
-function requireHeapToWrite({ length }: Uint8Array, storedBytes: number): void {
-  const hasGrown = length > storedBytes + LARGE_ROW_BYTES.value;
-  if (!hasGrown) makeHeapRoomFor(length * WRITE_COPIES);
-  requireHeap(length * (hasGrown ? WRITE_COPIES : REWRITE_COPIES));
+function fetchedPart(row: Row): Row {
+  return row.map((datum) => (datum instanceof UnfetchedValue ? null : datum));
 }
 
 const codecs = new WeakMap<TableDescriptor, TableCodec>();
@@ -229,25 +220,39 @@ export class TableCodec {
   /** `storedBytes` is the size of the stored row, if `row` is its rewritten form. */
   encodeValue(row: Row, storedBytes = 0): Uint8Array {
     const value = this.#encodeValue(row);
-    if (value.length > LARGE_ROW_BYTES.value) requireHeapToWrite(value, storedBytes);
+    if (value.length > LARGE_ROW_BYTES.value) admitRow(this.table, value, () => storedBytes);
     return value;
   }
 
-  /** Like `encodeValue`, for a row that may have references to the large values that are stored under `key`. */
-  encodeUpdated(key: Key, row: Row): Uint8Array {
-    return hasUnfetched(row) ? this.#encodeWithReferences(key, row) : this.encodeValue(row);
+  /**
+   * Like `encodeValue`, for a row that may have references to the large values that are stored under `key`. `before` is
+   * the row that it replaces, or that row's size.
+   */
+  encodeUpdated(key: Key, row: Row, before: Row | number): Uint8Array {
+    if (hasUnfetched(row)) return this.#encodeWithReferences(key, row, before);
+    const value = this.#encodeValue(row);
+    if (value.length > LARGE_ROW_BYTES.value)
+      admitRow(this.table, value, () => this.#sizeOf(before));
+    return value;
   }
 
-  #encodeWithReferences(key: Key, row: Row): Uint8Array {
+  #encodeWithReferences(key: Key, row: Row, before: Row | number): Uint8Array {
     const references = referencesIn(row);
     const isForeign = (datum: Datum, i: number): boolean =>
       datum instanceof UnfetchedValue &&
       (datum.reference.key !== key || datum.reference.columnId !== columnAt(this.table, i).id);
     // A large value cannot follow its row to another key.
     if (row.some(isForeign)) throw new NeedsLargeValues(referencesIn(row.filter(isForeign)));
-    const inner = row.map((datum) => (datum instanceof UnfetchedValue ? null : datum));
-    const value = this.encodeValue(inner);
+    const value = this.encodeValue(fetchedPart(row), Infinity);
+    checkRowSize(this.table, longValueBytes(value) + totalSize(references), () =>
+      this.#sizeOf(before),
+    );
     return withReferences(value, references);
+  }
+
+  #sizeOf(row: Row | number): number {
+    if (typeof row === 'number') return row;
+    return longValueBytes(this.#encodeValue(fetchedPart(row))) + totalSize(referencesIn(row));
   }
 
   /**
@@ -263,7 +268,7 @@ export class TableCodec {
     const areRising = pieces.every((each, i) => i === 0 || (pieces[i - 1] ?? '') < each);
     if (!areRising) return undefined;
     const all = stored ?? this.#encodeValue.all(rows);
-    if (all.values.length > LARGE_ROW_BYTES.value) requireHeapToWrite(all.values, storedBytes);
+    if (all.values.length > LARGE_ROW_BYTES.value) admitRows(this.table, all, storedBytes);
     return this.packed(pieces, all);
   }
 

@@ -121,7 +121,10 @@ export class RowChanger {
       const then = row.slice();
       yield* fetchInto(this.#txn, [then, read], slotsOf(columns));
       const codec = codecOf(this.#writer.table);
-      if (Buffer.compare(codec.encodeValue(then), codec.encodeValue(read)) === 0) return;
+      if (
+        Buffer.compare(codec.encodeValue(then, Infinity), codec.encodeValue(read, Infinity)) === 0
+      )
+        return;
     }
     throw new SqlError(
       SQLSTATE.TRIGGERED_DATA_CHANGE_VIOLATION,

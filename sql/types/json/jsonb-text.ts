@@ -62,6 +62,18 @@ export function* jsonbTextParts(node: JsonbNode): Iterable<string> {
   yield text + (isObject ? '}' : ']');
 }
 
+/** Like `formatJsonb`, whose result would be a rope of many times the size for a large value. */
+export function jsonbText(node: JsonbNode): string {
+  if (!isLarge(node)) return formatJsonb(node);
+  const flatten = (part: string): string => {
+    requireHeap(2 * part.length);
+    return structuredClone(part);
+  };
+  const parts = Array.from(jsonbTextParts(node), flatten);
+  requireHeap(2 * parts.reduce((length, part) => length + part.length, 0));
+  return parts.join('');
+}
+
 function isLarge(node: JsonbNode): boolean {
   return node.isContainer && node.bytes.length > PART_BYTES.value;
 }

@@ -5,7 +5,7 @@ import type { BinaryInput } from '../binary-input.ts';
 import { parseJson } from '../json/json-document.ts';
 import { normalizeJsonPath } from '../json/json-path-parser.ts';
 import { JsonbNode } from '../json/jsonb-node.ts';
-import { formatJsonb } from '../json/jsonb-text.ts';
+import { jsonbText } from '../json/jsonb-text.ts';
 import { parseJsonb } from '../json/jsonb-writer.ts';
 import { JSONB, JSONPATH, JSON_TYPE } from '../sql-type.ts';
 import { STRING_FORMATS } from './type-module.ts';
@@ -50,9 +50,9 @@ const BINARY_JSON: TypeModule<Uint8Array> = {
   representation: 'jsonb',
   order: 'natural',
   read: (text) => parseJsonb(text),
-  print: (datum) => formatJsonb(JsonbNode.of(datum)),
+  print: (datum) => jsonbText(JsonbNode.of(datum)),
   receive: (input) => parseJsonb(receiveVersioned('jsonb', input)),
-  send: (datum, writer, encode) => sendVersioned(formatJsonb(JsonbNode.of(datum)), writer, encode),
+  send: (datum, writer, encode) => sendVersioned(jsonbText(JsonbNode.of(datum)), writer, encode),
 };
 
 const JSON_PATH: TypeModule<string> = {
