@@ -13,6 +13,12 @@ export interface CancelListener {
 
 type Listener = CancelListener | (() => void);
 
+/** Charges what the gateway reads for a statement to its session's memory, until that statement ends. */
+export interface ReadMemory {
+  /** Returns whether the gateway may hold `bytes` at a time. An optional read is refused sooner. */
+  coverRead(bytes: number, isOptional: boolean): boolean;
+}
+
 export class Cancellation {
   /** Set on a session's token while its work is measured or traced. */
   declare meter: Meter | undefined;
@@ -21,6 +27,8 @@ export class Cancellation {
   declare openRequests: object[] | undefined;
   /** Set on a session's token. Every transaction that begins with its signal belongs to this group (TXN-45). */
   declare group: LockGroup | undefined;
+  /** Set on a session's token. */
+  declare memory: ReadMemory | undefined;
   /** Only `cancel` sets it. */
   isCancelled = false;
   /** Allocated with the first listener, because most tokens never get one. */
@@ -30,6 +38,7 @@ export class Cancellation {
   onBehalfOf(session: Cancellation): this {
     this.meter = session.meter;
     this.group = session.group;
+    this.memory = session.memory;
     this.openWaits = session.openWaits ??= new Set();
     this.openRequests = session.openRequests ??= [];
     return this;

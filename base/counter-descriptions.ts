@@ -216,6 +216,8 @@ export const COUNTER_DESCRIPTIONS = {
     gcMajorPauses: 'Pauses to collect the old space.',
     gcMajorMs: 'Total time of pauses to collect the old space.',
     gcMajorMsMax: 'Longest pause to collect the old space.',
+    gcForcedMs:
+      'Total time of the collections that the node has forced, because its heap was nearly full.',
     loopBusyMs: 'Time in which the event loop was busy.',
     loopLateMs: 'Total delay of a timer that samples the event loop ten times per second.',
     loopLateMsMax: 'Longest delay of the timer that samples the event loop.',

@@ -8,13 +8,16 @@ import { threshold } from './thresholds.ts';
 export interface HeapGauge {
   /** The size of the heap. */
   readonly heapBytes?: number;
-  /** Returns whether `bytes` more can be allocated safely. It may run a garbage collection to find out. */
-  hasRoomFor(bytes: number): boolean;
+  /**
+   * Returns whether `bytes` more can be allocated safely. It may run a garbage collection to find out, but less readily
+   * if the answer `isOptional` for the caller.
+   */
+  hasRoomFor(bytes: number, isOptional?: boolean): boolean;
   /**
    * Returns whether live objects fill so much of the heap that running statements must be aborted. It may run a garbage
-   * collection to find out.
+   * collection to find out. Returns undefined if it needs one, and may not run it yet.
    */
-  isExhausted(): boolean;
+  isExhausted(): boolean | undefined;
   /**
    * Returns whether the heap is so full that data should spill to disk. It may run a garbage collection to find out.
    */
@@ -31,24 +34,24 @@ export function installHeapGauge(installed: HeapGauge | undefined): void {
   gauge = installed;
 }
 
-export function heapHasRoomFor(bytes: number): boolean {
+export function heapHasRoomFor(bytes: number, isOptional?: boolean): boolean {
   uncheckedBytes += bytes;
   if (uncheckedBytes < CHECK_EVERY_BYTES.value) return true;
   uncheckedBytes = 0;
-  return gauge?.hasRoomFor(bytes) !== false;
+  return gauge?.hasRoomFor(bytes, isOptional) !== false;
 }
 
 /** Frees what it can before an allocation that is made in any case. */
 export function makeHeapRoomFor(bytes: number): void {
-  heapHasRoomFor(bytes);
+  heapHasRoomFor(bytes, true);
 }
 
 export function heapSizeBytes(): number {
   return gauge?.heapBytes ?? Infinity;
 }
 
-export function isHeapExhausted(): boolean {
-  return gauge?.isExhausted() === true;
+export function isHeapExhausted(): boolean | undefined {
+  return gauge === undefined ? false : gauge.isExhausted();
 }
 
 export function isHeapTight(): boolean {

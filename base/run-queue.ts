@@ -7,8 +7,9 @@
  * tasks are running. When other work makes the iterations long, a few are resumed at a time, so that they keep about a
  * third of the node's time.
  *
- * Statements and background jobs take turns, and each class is served in FIFO order. A checkpoint therefore does not
- * wait behind hundreds of long statements. The queue has at most one entry for each operator tree or job.
+ * Background jobs, superusers' statements and other statements take turns, and each class is served in FIFO order. So
+ * neither a checkpoint nor an operator waits behind hundreds of long statements. The queue has at most one entry for
+ * each operator tree or job.
  */
 import { threshold } from './thresholds.ts';
 
@@ -21,6 +22,9 @@ const RESUMES_MAX = threshold('run-queue.RESUMES_MAX', 4, 1);
 /** Once statements have run for this long in one event-loop iteration, further ones yield at their first chance. */
 const ITERATION_MS = 20;
 
+const CLASSES = ['background', 'superuser', 'statement'] as const;
+type WorkClass = (typeof CLASSES)[number];
+
 interface RunQueuePorts {
   readonly clock: { monotonicMs(): number };
   readonly scheduler: { defer(fn: () => void): void; deferLast?(fn: () => void): void };
@@ -28,8 +32,9 @@ interface RunQueuePorts {
 
 export class RunQueue {
   readonly #ports: RunQueuePorts;
-  readonly #waiting = { statement: [] as (() => void)[], background: [] as (() => void)[] };
-  #isBackgroundNext = true;
+  readonly #waiting: (() => void)[][] = CLASSES.map(() => []);
+  #size = 0;
+  #nextClass = 0;
   #resumedMs = 0;
   /** When the first time slice of this event-loop iteration began. */
   #firstSliceMs: number | undefined;
@@ -45,9 +50,9 @@ export class RunQueue {
   }
 
   /** Resolves when the caller may run for another time slice. */
-  nextTurn(kind: 'statement' | 'background' = 'statement'): Promise<void> {
-    if (this.#isEmpty) this.#schedule();
-    return new Promise((resolve) => this.#waiting[kind].push(resolve));
+  nextTurn(kind: WorkClass = 'statement'): Promise<void> {
+    if (this.#size++ === 0) this.#schedule();
+    return new Promise((resolve) => this.#waiting[CLASSES.indexOf(kind)]?.push(resolve));
   }
 
   /**
@@ -64,16 +69,12 @@ export class RunQueue {
 
   /** Returns whether long work is waiting, or has just been resumed. A time slice then follows this iteration. */
   hasLongWork(nowMs: number): boolean {
-    return !this.#isEmpty || nowMs - this.#resumedMs < SLICE_MS;
+    return this.#size > 0 || nowMs - this.#resumedMs < SLICE_MS;
   }
 
   readonly #endIteration = (): void => {
     this.#firstSliceMs = undefined;
   };
-
-  get #isEmpty(): boolean {
-    return this.#waiting.statement.length + this.#waiting.background.length === 0;
-  }
 
   #schedule(): void {
     const { scheduler } = this.#ports;
@@ -85,18 +86,15 @@ export class RunQueue {
     const nowMs = this.#ports.clock.monotonicMs();
     const due = Math.floor((nowMs - this.#resumedMs) / MS_PER_RESUME);
     this.#resumedMs = nowMs;
-    const { statement, background } = this.#waiting;
-    for (
-      let left = Math.min(Math.max(1, due), RESUMES_MAX.value);
-      left > 0 && !this.#isEmpty;
-      left--
-    ) {
-      const isBackground =
-        statement.length === 0 || (this.#isBackgroundNext && background.length > 0);
-      this.#isBackgroundNext = !isBackground;
-      (isBackground ? background : statement).shift()?.();
+    for (let left = Math.min(Math.max(1, due), RESUMES_MAX.value); left > 0 && this.#size > 0;) {
+      const resume = this.#waiting[this.#nextClass]?.shift();
+      this.#nextClass = (this.#nextClass + 1) % CLASSES.length;
+      if (resume === undefined) continue;
+      left--;
+      this.#size--;
+      resume();
     }
-    if (!this.#isEmpty) this.#schedule();
+    if (this.#size > 0) this.#schedule();
   };
 }
 

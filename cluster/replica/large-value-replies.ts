@@ -54,7 +54,8 @@ export function largeValuesAt(
 
 /**
  * Adds the large values that a read needs to its reply, which saves another node a round trip. The gateway fetches
- * those that are left out: all in a packed reply, those of old versions, and all after the first `FETCHED_BYTES`.
+ * those that are left out: all in a packed reply, those of old versions, and all beyond `FETCHED_BYTES`. It can then
+ * reserve their memory first.
  */
 export function withLargeValues(host: Host, request: RangeRequest, reply: RangeReply): RangeReply {
   if (reply.kind === 'values' && request.kind === 'get' && request.isVersioned !== true) {
@@ -95,6 +96,7 @@ function fillerOf(
     // A read without a fence does not say which values it needs.
     if (key === undefined || bytes >= FETCHED_BYTES.value || fences.length !== 1) return value;
     const wanted = wantedOf(key, value, fences[0]);
+    if (bytes + totalSize(wanted) > FETCHED_BYTES.value) return value;
     try {
       const contents = readLiveValues(mvcc, wanted);
       if (contents === undefined) return value;

@@ -232,7 +232,7 @@ function sqlErrorOf(error: KvError): SqlError {
       return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
         ...cause,
         detail: error.message,
-        hint: 'Name fewer rows in one statement, or give the node more memory with --memory.',
+        hint: 'Retry when fewer statements are running, name fewer rows in one statement, or give the node more memory with --memory.',
       });
     case 'disk_full':
       return new SqlError(SQLSTATE.DISK_FULL, `could not write: ${error.message}`, {

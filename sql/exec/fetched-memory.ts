@@ -1,6 +1,7 @@
 /**
- * Charges the stored rows that a scan has fetched. The scan keeps them beside its batch, also while the statement waits
- * for its client. The charge only grows, so a scan that has begun is not failed by the ones that begin later.
+ * Charges input that a statement keeps beside its batches, also while it waits for its client: the stored rows of a
+ * scan, large values, and the data of a COPY. The charge only grows, so work that has begun is seldom failed by work
+ * that begins later.
  */
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { KvRow } from '../../base/kv/kv-txn.ts';
@@ -25,7 +26,7 @@ export class FetchedMemory {
     let bytes = 0;
     for (const { key, value } of rows)
       bytes += key.length + Math.min(value.length, VALUE_BYTES_MAX);
-    this.#cover(bytes);
+    this.cover(bytes, 'next rows of a scan');
   }
 
   /** The decoded columns of a page can be as large as its rows, and stay alive if the cache evicts it. */
@@ -33,7 +34,7 @@ export class FetchedMemory {
     let bytes = 0;
     for (const { rows, from, to } of parts)
       bytes += 2 * Math.min(rows.sizeOf(from, to), (to - from) * VALUE_BYTES_MAX);
-    this.#cover(bytes);
+    this.cover(bytes, 'next rows of a scan');
   }
 
   release(): void {
@@ -41,10 +42,18 @@ export class FetchedMemory {
     this.#takenBytes = 0;
   }
 
-  #cover(bytes: number): void {
+  /** Throws unless `bytes` in all are charged. `what` names them in the error. */
+  cover(bytes: number, what: string): void {
+    if (!this.tryCover(bytes, false)) throw nodeIsFull(this.#memory.node, what);
+  }
+
+  /** Optional input is refused as soon as operators spill. */
+  tryCover(bytes: number, isOptional: boolean): boolean {
     const more = Math.floor(bytes / STEP_BYTES.value) * STEP_BYTES.value - this.#takenBytes;
-    if (more <= 0) return;
-    if (!this.#memory.take(more)) throw nodeIsFull(this.#memory.node, 'next rows of a scan');
+    if (more <= 0) return true;
+    if ((isOptional && this.#memory.node.shouldSpill(more)) || !this.#memory.take(more))
+      return false;
     this.#takenBytes += more;
+    return true;
   }
 }

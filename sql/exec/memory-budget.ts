@@ -45,7 +45,7 @@ export interface MemoryPorts {
 export class MemoryBudget {
   readonly #operator: string;
   readonly #bytesMax: number;
-  readonly #memory: StatementMemory | undefined;
+  readonly memory: StatementMemory | undefined;
   #bytes = 0;
   /** The number of items held. Each is charged `ROW_OVERHEAD_BYTES` of overhead. */
   #count = 0;
@@ -55,7 +55,7 @@ export class MemoryBudget {
   constructor(operator: string, { workMemBytes, memory }: MemoryPorts) {
     this.#operator = operator;
     this.#bytesMax = workMemBytes;
-    this.#memory = memory;
+    this.memory = memory;
   }
 
   /**
@@ -89,7 +89,7 @@ export class MemoryBudget {
   add(bytes: number, count = 1): void {
     if (this.#exceedsLimit(bytes, count)) throw this.#outOfMemory();
     if (!this.#tryReserve(bytes, count, false))
-      throw nodeIsFull(must(this.#memory).node, this.#operator);
+      throw nodeIsFull(must(this.memory).node, this.#operator);
     this.#bytes += bytes;
     this.#count += count;
   }
@@ -116,12 +116,12 @@ export class MemoryBudget {
 
   #tryReserve(addedBytes: number, count: number, canSpill: boolean): boolean {
     const bytes = this.#bytes + addedBytes + (this.#count + count) * ROW_OVERHEAD_BYTES;
-    if (bytes <= this.#grantedBytes || this.#memory === undefined) return true;
+    if (bytes <= this.#grantedBytes || this.memory === undefined) return true;
     const more = Math.ceil((bytes - this.#grantedBytes) / STEP_BYTES.value) * STEP_BYTES.value;
-    if (canSpill && this.#memory.node.shouldSpill(more)) return false;
+    if (canSpill && this.memory.node.shouldSpill(more)) return false;
     // The budget does not see all of the heap. For example, a statement keeps using a catalog that has been evicted.
     if (canSpill && this.#grantedBytes > TIGHT_HEAP_BYTES.value && isHeapTight()) return false;
-    if (!this.#memory.take(more)) return false;
+    if (!this.memory.take(more)) return false;
     this.#grantedBytes += more;
     return true;
   }
@@ -152,7 +152,7 @@ export class MemoryBudget {
     this.#bytes = 0;
     this.#count = 0;
     if (this.#grantedBytes === UNRESERVED_BYTES.value) return;
-    this.#memory?.giveBack(this.#grantedBytes - UNRESERVED_BYTES.value);
+    this.memory?.giveBack(this.#grantedBytes - UNRESERVED_BYTES.value);
     this.#grantedBytes = UNRESERVED_BYTES.value;
   }
 }

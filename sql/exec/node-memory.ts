@@ -28,12 +28,17 @@ const HIGH_USAGE_BYTES = threshold('node-memory.HIGH_USAGE_BYTES', 6 << 20, 1024
 const SPILL_FRACTION = 7 / 8;
 /** The fraction of the budget that all sessions together may use. */
 const SESSIONS_FRACTION = 5 / 8;
+/** A full heap reduces the budget by at most this much for each session, and to at least this fraction. */
+const UNCHARGED_BYTES_MAX = 128 << 10;
+const LIMIT_FRACTION_MIN = 1 / 3;
 
 export class NodeMemory {
   readonly bytesMax: number;
   readonly reserve: MemoryReserve;
   readonly caches: CacheMemory;
   readonly #onUsageChange: (holdsMany: boolean) => void;
+  /** Less than `bytesMax` while memory outside the budget fills the heap. */
+  #limitBytes: number;
   #heldBytes = 0;
   #sessionBytes = 0;
   #isUsageHigh = false;
@@ -41,10 +46,11 @@ export class NodeMemory {
   backupBytes = 0;
   /** Bytes used by the counts of tables. They are neither refused nor evicted, because they cannot be rebuilt. */
   usageBytes = 0;
+  sessionCount = 0;
 
   /** `onMany` is called when statement memory rises to `HIGH_USAGE_BYTES`, and again when it falls below half of that. */
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
-    this.bytesMax = bytesMax;
+    this.bytesMax = this.#limitBytes = bytesMax;
     this.reserve = new MemoryReserve(bytesMax);
     this.caches = new CacheMemory(bytesMax, () => this.freeBytes);
     this.#onUsageChange = onMany;
@@ -65,15 +71,29 @@ export class NodeMemory {
 
   /** Includes the memory of caches, because they can be evicted. */
   get freeBytes(): number {
-    return this.bytesMax - this.#usedBytes;
+    return this.#limitBytes - this.#usedBytes;
   }
 
   get #usedBytes(): number {
     return this.#heldBytes + this.#sessionBytes + this.backupBytes + this.usageBytes;
   }
 
+  /**
+   * Lets the budget's users grow by only `roomBytes`, as measured in the heap. Each connection has small buffers and
+   * objects that are not charged, and a thousand busy ones have as much as the whole budget of a small node.
+   */
+  limitGrowth(roomBytes: number): void {
+    const limitBytes = Math.floor(this.#usedBytes + this.cacheBytes + roomBytes);
+    const { bytesMax, sessionCount } = this;
+    const floor = Math.max(
+      bytesMax - sessionCount * UNCHARGED_BYTES_MAX,
+      bytesMax * LIMIT_FRACTION_MIN,
+    );
+    this.#limitBytes = Math.min(bytesMax, Math.max(limitBytes, floor));
+  }
+
   shouldSpill(bytes: number): boolean {
-    return this.#usedBytes + bytes > this.bytesMax * SPILL_FRACTION;
+    return this.#usedBytes + bytes > this.#limitBytes * SPILL_FRACTION;
   }
 
   /** Reserves memory for a session. Returns false if it does not fit. */

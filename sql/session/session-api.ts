@@ -178,6 +178,8 @@ export interface Session {
   /** Whether the running transaction can have a conflict, and would be retried if its results are held back. */
   mayRetry?(): boolean;
   readonly scratch?: ScratchFiles | undefined;
+  /** True while it acts as a superuser. Its requests then do not queue behind those of other roles. */
+  readonly hasPriority?: boolean;
   /** Opens an account in the SQL budget for the connection's buffers. The caller must end it. */
   openMemory?(): BufferMemory;
 

@@ -147,6 +147,10 @@ export class QuorateSession implements Session {
     return this.#ctx.scratch;
   }
 
+  get hasPriority(): boolean {
+    return this.#ctx.hasPriority;
+  }
+
   openMemory(): BufferMemory {
     return this.#ctx.keptMemory.forStatement();
   }
@@ -413,6 +417,7 @@ export class QuorateSession implements Session {
     const { block } = ctx;
     if (block === undefined && this.#progress === 'ran a statement') ctx.databaseCounts.commits++;
     ctx.isRunning = false;
+    ctx.reads?.release();
     if (ctx.time.isAlone) ctx.time.endMessage();
     if (block === undefined) this.#transactionTimeout.stop();
     else if (ctx.settings.parsed.transactionTimeoutMs !== this.#transactionTimeout.timeoutMs)

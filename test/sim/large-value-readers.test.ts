@@ -1,5 +1,5 @@
 /** Backups, slots, rewrites and slow queries get whole rows, and pay only for the large values that have changed. */
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Random } from '../../base/env/env.ts';
 import { installHeapGauge } from '../../base/heap-gauge.ts';
@@ -13,6 +13,7 @@ import { seededRandom } from '../../src/app/sim/world.ts';
 import { pieceSpanOf } from '../../storage/mvcc/large/piece-keys.ts';
 import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
 import { Setting } from './setting.ts';
+import { StatementMemory } from '../../sql/exec/node-memory.ts';
 
 const SEEDS = Array.from({ length: scaledRuns(3) }, (_, i) => shiftedSeed(i + 1));
 const CHECK = 'SELECT problem FROM quorate_check_large_values()';
@@ -161,26 +162,57 @@ it.each(['hex', 'escape'])(
   },
 );
 
+/** Sets the limit of a row to 1 MiB. */
+function limitRows(): void {
+  installHeapGauge({ heapBytes: 20 << 20, hasRoomFor: () => true, isExhausted: () => false });
+  onTestFinished(() => installHeapGauge(undefined));
+}
+
 it.each([1, 5000])(
-  'rewrites the largest row that the heap has accepted, online from %i rows',
+  'rewrites a row above the limit unless it grows, online from %i rows',
   async (onlineRowsMin) => {
     const { world, client, run } = await start(1);
-    // The stored row and its decoded form take some of the heap during a rewrite.
-    const heap = { freeBytes: 11 << 20 };
-    installHeapGauge({ hasRoomFor: (bytes) => bytes < heap.freeBytes, isExhausted: () => false });
-    onTestFinished(() => installHeapGauge(undefined));
     await run("INSERT INTO t VALUES (9, 0, repeat('x', 2 << 20))");
-    heap.freeBytes = 5 << 20;
+    limitRows();
     await withBulkSizes({ onlineRowsMin }, async () => {
       await run('ALTER TABLE t ALTER n TYPE bigint');
-      const grow = client.run(
-        "ALTER TABLE t ALTER b TYPE text USING repeat('y', length(a) / 4 * 3)",
-      );
-      heap.freeBytes = 11 << 20;
-      expect(await world.settle(grow)).toBe('53200');
+      const grow = client.run("ALTER TABLE t ALTER b TYPE text USING repeat('y', length(a) / 4)");
+      expect(await world.settle(grow)).toBe('54000');
     });
   },
 );
+
+it('applies one limit to every way of writing a row', async () => {
+  const { world, client, run } = await start(1);
+  limitRows();
+  await run('CREATE TABLE parts (id int PRIMARY KEY, a text) PARTITION BY HASH (id)');
+  await run('CREATE TABLE part PARTITION OF parts FOR VALUES WITH (MODULUS 1, REMAINDER 0)');
+  const writes = [
+    'INSERT INTO t VALUES (9, 0, $)',
+    'INSERT INTO t SELECT i, 0, CASE i WHEN 50 THEN $ END FROM generate_series(10, 50) i',
+    'INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET a = $, b = NULL',
+    'UPDATE t SET a = $, b = NULL WHERE id = 2',
+    'UPDATE t SET a = left($, -6400) WHERE id = 3',
+    'UPDATE t SET id = 5, a = $, b = NULL WHERE id = 4',
+    'MERGE INTO t USING (VALUES (6)) v (id) ON t.id = v.id WHEN NOT MATCHED THEN INSERT VALUES (6, 0, $)',
+    'INSERT INTO parts VALUES (1, $)',
+    'CREATE TABLE made AS SELECT $',
+    'CREATE TEMP TABLE own AS SELECT $',
+    'CREATE MATERIALIZED VIEW shown AS SELECT $',
+  ];
+  for (const write of writes) {
+    const of = (bytes: number) => write.replace('$', `repeat('x', ${bytes})`);
+    expect(await world.settle(client.run(of((1 << 20) + 1))), write).toBe('54000');
+    await run(of(1 << 20));
+  }
+  await withBulkSizes({ batchedRows: 1 }, async () => {
+    const grow = client.run("UPDATE t SET a = a || 'x' WHERE id > 9");
+    expect(await world.settle(grow)).toBe('54000');
+  });
+  // The key of each row becomes an ordinary column.
+  await run('CREATE TABLE kept AS TABLE t');
+  expect(await run(checksum('kept'))).toBe(await run(checksum('t')));
+});
 
 const REWRITES = [
   'ALTER TABLE % ALTER n TYPE bigint',
@@ -244,16 +276,29 @@ it('VACUUM FULL frees a dropped column, and sends a slot nothing', async () => {
   expect(changes).not.toContain('table');
 });
 
-it('refuses the update that makes a row too large for a restore, but no other', async () => {
+it('refuses the update that grows a row above the limit, but no other', async () => {
   const { world, client, run } = await start(1);
-  installHeapGauge({ heapBytes: 100_000, hasRoomFor: () => true, isExhausted: () => false });
-  onTestFinished(() => installHeapGauge(undefined));
+  await run("UPDATE t SET b = repeat('x', 2 << 20) WHERE id = 1");
+  limitRows();
   for (const rows of ['id = 1', 'n >= 0']) {
     const grow = client.run(`UPDATE t SET a = ${text(0, 9600)} WHERE ${rows}`);
     expect(await world.settle(grow)).toBe('54000');
     await run(`UPDATE t SET n = length(a) WHERE ${rows} RETURNING md5(b)`);
     await run(`UPDATE t SET a = left(a, -100) WHERE ${rows}`);
+    await run(`UPDATE t SET b = left(b, -100) WHERE ${rows}`);
   }
+});
+
+it('refuses a large value before it fetches it, if the budget has no room', async () => {
+  const { world, client, run, fetched } = await start(1);
+  await run("INSERT INTO t VALUES (5, 0, repeat('x', 5 << 20))");
+  await run("UPDATE t SET a = repeat('x', 1 << 20) WHERE id = 1");
+  vi.spyOn(StatementMemory.prototype, 'take').mockImplementation((bytes) => bytes < 8 << 20);
+  vi.spyOn(StatementMemory.prototype, 'giveBack').mockReturnValue();
+  const before = fetched();
+  expect(await world.settle(client.run('SELECT md5(a) FROM t WHERE id = 5'))).toBe('53200');
+  expect(fetched()).toBe(before);
+  await run('SELECT md5(a) FROM t WHERE id = 1');
 });
 
 it('fetches the values of a lookup in small groups, after a query that needed none', async () => {

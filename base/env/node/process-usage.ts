@@ -77,7 +77,7 @@ export function watchProcess(dataDir: string): () => ProcessUsage {
   };
 }
 
-function gcCounters({ minor, major }: GcMonitor): Record<string, number> {
+function gcCounters({ minor, major, forced }: GcMonitor): Record<string, number> {
   return {
     gcPauses: minor.count + major.count,
     gcMs: minor.ms + major.ms,
@@ -88,5 +88,6 @@ function gcCounters({ minor, major }: GcMonitor): Record<string, number> {
     gcMajorPauses: major.count,
     gcMajorMs: major.ms,
     gcMajorMsMax: major.msMax,
+    gcForcedMs: forced.ms,
   } satisfies DescribedCounters;
 }

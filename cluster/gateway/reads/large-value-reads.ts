@@ -26,7 +26,7 @@ export function fetchLargeValues(
   references: readonly LargeValue[],
   cancellation: Cancellation,
 ): MaybePromise<readonly Uint8Array[]> {
-  requireMemoryFor(references);
+  requireMemoryFor(references, cancellation);
   services.env.counters.largeValuesRead += references.length;
   return thenMaybe(services.replicas.largeValues(references), (local) => {
     if (local.every((content) => content !== undefined)) return local;
@@ -37,10 +37,11 @@ export function fetchLargeValues(
   });
 }
 
-/** The values of one row are always fetched, because a row that was accepted must stay readable. */
-function requireMemoryFor(references: readonly LargeValue[]): void {
+/** A full heap does not refuse the values of one row, because a backup or a feed must get every accepted row. */
+function requireMemoryFor(references: readonly LargeValue[], { memory }: Cancellation): void {
   const bytes = totalSize(references) * FETCHED_COPIES;
-  if (references.every(({ key }) => key === references[0]?.key) || heapHasRoomFor(bytes)) return;
+  const isOneRow = references.every(({ key }) => key === references[0]?.key);
+  if (memory?.coverRead(bytes, false) !== false && (isOneRow || heapHasRoomFor(bytes))) return;
   throw new KvError('out_of_memory', `Fetching large values needs ${bytes} bytes.`);
 }
 

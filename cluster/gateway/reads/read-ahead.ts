@@ -18,6 +18,14 @@ interface Prefetch {
   readonly reply: MaybePromise<RangeReply>;
 }
 
+interface ScanAhead {
+  /** Returns the next span, or undefined at the end of the scan. */
+  readonly partAfter: (span: Span) => Span | undefined;
+  readonly send: (span: Span) => MaybePromise<RangeReply>;
+  /** Reserves the memory for this many replies in all. */
+  readonly hasRoomFor: (batches: number) => boolean;
+}
+
 export class ReadAhead {
   #prefetches: Prefetch[] = [];
   /** The snapshot timestamp of the requests in `#prefetches`. */
@@ -38,20 +46,12 @@ export class ReadAhead {
     return first.reply;
   }
 
-  /**
-   * Fills the window with requests for the spans after `current`. `partAfter` returns the next span, or undefined at
-   * the end of the scan.
-   */
-  prefetch(
-    current: Span,
-    ts: Timestamp,
-    partAfter: (span: Span) => Span | undefined,
-    send: (span: Span) => MaybePromise<RangeReply>,
-  ): void {
+  /** Fills the window with requests for the spans after `current`. */
+  prefetch(current: Span, ts: Timestamp, { partAfter, send, hasRoomFor }: ScanAhead): void {
     this.#ts = ts;
     while (this.#prefetches.length < this.#width) {
       const span = partAfter(this.#prefetches.at(-1)?.span ?? current);
-      if (span === undefined) return;
+      if (span === undefined || !hasRoomFor(this.#prefetches.length + 1)) return;
       const reply = send(span);
       this.#prefetches.push({ span, reply });
       // A synchronous reply has no latency to hide, so stop reading ahead.

@@ -199,7 +199,12 @@ export class TxnCursor implements KvCursor {
       this.#batchRows >= BATCH_ROWS.value
     ) {
       const partAfter = (part: Span): Span | undefined => this.#partOf(this.#remainderAfter(part));
-      this.#ahead.prefetch(span, ts, partAfter, (part) => this.#send(part, ts));
+      const { memory } = this.#txn.cancellation;
+      this.#ahead.prefetch(span, ts, {
+        partAfter,
+        send: (part) => this.#send(part, ts),
+        hasRoomFor: (batches) => memory?.coverRead(batches * BATCH_BYTES.value, true) !== false,
+      });
     }
     if (!(reply instanceof Promise) && reply.kind !== 'moved') return this.#take(span, reply, ts);
     return thenMaybe(reply, (answer) =>

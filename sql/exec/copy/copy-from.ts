@@ -25,6 +25,10 @@ import { emptyRow } from '../tables/table-writer.ts';
 import type { TriggerHost } from '../triggers/trigger-host.ts';
 import { unlessCallingOut, withBufferedInserts } from '../triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../batch-meter.ts';
+import { FetchedMemory } from '../fetched-memory.ts';
+
+/** The buffer of the input grows by doubling. */
+const INPUT_COPIES = 2;
 
 export interface CopyTarget {
   readonly writer: RowWriter;
@@ -44,6 +48,7 @@ export interface CopyTarget {
   readonly onInserted?: ((key: Key) => void) | undefined;
 }
 
+/** The caller releases the memory by ending its account. */
 interface CopyPorts extends ExecPorts {
   readonly format: ReadContext;
   readonly warn: (message: string, hint: string) => void;
@@ -70,13 +75,17 @@ export function* copyFrom(
       : new TextCopyInput(source, format);
   const chunks = data[Symbol.asyncIterator]();
   const yielder = new Yielder(ports, ROWS_PER_WRITE);
-  const inserter = new Inserter(target, input, yielder);
+  const meter = new BatchMeter(ports, WRITE_BATCH);
+  const inserter = new Inserter(target, input, yielder, meter);
+  const unparsed = ports.memory && new FetchedMemory(ports.memory);
   try {
     for (;;) {
       const chunk = yield* nextChunk(chunks, input);
       if (chunk.done === true) input.finish();
       else {
         target.counts.bytes += chunk.value.length;
+        inserter.unparsedBytes += chunk.value.length;
+        unparsed?.cover(inserter.unparsedBytes * INPUT_COPIES, 'data of COPY');
         input.push(chunk.value);
       }
       yield* insertRows(inserter, yielder);
@@ -99,7 +108,7 @@ class Inserter {
   readonly #input: CopyInput;
   readonly #yielder: Yielder;
   readonly #empty: readonly Datum[];
-  readonly #meter = new BatchMeter({}, WRITE_BATCH);
+  readonly #meter: BatchMeter;
   #rows: Datum[][] = [];
   #lines: number[] = [];
   #texts: CopyPlace['text'][] = [];
@@ -108,8 +117,11 @@ class Inserter {
   /** True if a row may be left out. The progress then counts a row when it is kept, and not as soon as it is read. */
   readonly #isFiltered: boolean;
   count = 0;
+  /** The size of the chunks since the last one in which a row has ended. */
+  unparsedBytes = 0;
 
-  constructor(target: CopyTarget, input: CopyInput, yielder: Yielder) {
+  constructor(target: CopyTarget, input: CopyInput, yielder: Yielder, meter: BatchMeter) {
+    this.#meter = meter;
     this.#yielder = yielder;
     this.#target = target;
     this.#input = input;
@@ -123,6 +135,7 @@ class Inserter {
       const read = this.#input.next();
       if (read === undefined) return false;
       const row = this.#rowOf(read);
+      this.unparsedBytes = 0;
       this.#rows.push(this.#meter.add(row));
       if (read.record !== undefined) {
         this.#inputs.set(row, read);
@@ -145,10 +158,14 @@ class Inserter {
 
   /** Inserts the rows that have been read so far. */
   *flush(): Steps<void> {
+    yield* this.#insertRead();
+    this.#meter.reset();
+  }
+
+  *#insertRead(): Steps<void> {
     const read = this.#rows;
     const [lines, texts] = [this.#lines, this.#texts];
     const placeOf = (at: number): CopyPlace => ({ line: lines[at] ?? 0, text: texts[at] });
-    this.#meter.reset();
     this.#rows = [];
     this.#lines = [];
     this.#texts = [];

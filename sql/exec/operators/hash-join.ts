@@ -114,7 +114,7 @@ export class HashJoinOperator extends JoinBase {
   }
 
   #partitioned(scratch: ScratchFiles): PartitionedSides {
-    return new PartitionedSides(scratch, this.#level, (left, right) => {
+    return new PartitionedSides(scratch, this.#level, this.#ports.memory, (left, right) => {
       const inputs = { left, right };
       return new HashJoinOperator(inputs, this.#keys, this.shape, this.#ports, this.#level + 1);
     });

@@ -173,10 +173,21 @@ export class SetOperator implements Operator {
     const { scratch } = this.#ports;
     if (scratch === undefined || this.#level >= LEVELS_MAX) this.#budget.addRow(row);
     else if (!this.#budget.tryAddRows([row])) {
-      this.#spilled = new PartitionedSides(scratch, this.#level, (left, right) => {
-        const inputs = { left, right };
-        return new SetOperator(inputs, this.#operation, this.#keyOf, this.#ports, this.#level + 1);
-      });
+      this.#spilled = new PartitionedSides(
+        scratch,
+        this.#level,
+        this.#ports.memory,
+        (left, right) => {
+          const inputs = { left, right };
+          return new SetOperator(
+            inputs,
+            this.#operation,
+            this.#keyOf,
+            this.#ports,
+            this.#level + 1,
+          );
+        },
+      );
       return false;
     }
     return true;

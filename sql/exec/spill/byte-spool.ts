@@ -10,22 +10,30 @@ const MEMORY_BYTES_MAX = threshold('byte-spool.MEMORY_BYTES_MAX', 256 << 10, 16)
 
 export type SpooledBlock = Uint8Array | { readonly offset: number; readonly length: number };
 
+interface SpoolMemory {
+  take(bytes: number): boolean;
+  giveBack(bytes: number): void;
+}
+
 export class ByteSpool {
   /** True once a block could not be written. The caller must add no further one. */
   isFull = false;
   readonly #scratch: ScratchFiles | undefined;
+  readonly #memory: SpoolMemory | undefined;
   #file: ScratchFile | undefined;
   #memoryBytes = 0;
   #fileBytes = 0;
 
-  constructor(scratch: ScratchFiles | undefined) {
+  constructor(scratch: ScratchFiles | undefined, memory: SpoolMemory | undefined) {
     this.#scratch = scratch;
+    this.#memory = memory;
   }
 
   /** Calls must not overlap, and the caller must not modify the bytes afterwards. */
   async add(bytes: Uint8Array): Promise<SpooledBlock> {
     const { length } = bytes;
-    if (this.#memoryBytes + length <= MEMORY_BYTES_MAX.value) {
+    const isEarly = !this.isFull && this.#memoryBytes + length <= MEMORY_BYTES_MAX.value;
+    if (isEarly && this.#memory?.take(length) !== false) {
       this.#memoryBytes += length;
       return bytes;
     }
@@ -59,6 +67,8 @@ export class ByteSpool {
 
   close(): void {
     this.isFull = true;
+    this.#memory?.giveBack(this.#memoryBytes);
+    this.#memoryBytes = 0;
     this.#file?.close();
   }
 }

@@ -109,7 +109,7 @@ export class DistinctAggregateSpill<State> {
   }
 
   #newParts(level: number): Partitions {
-    const parts = new Partitions(this.#scratch, level);
+    const parts = new Partitions(this.#scratch, level, this.#budget.memory);
     this.#parts.push(parts);
     return parts;
   }

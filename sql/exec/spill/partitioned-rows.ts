@@ -45,7 +45,8 @@ export class PartitionedRows {
     const { scratch } = this.#ports;
     if (this.#parts === undefined) {
       if (scratch === undefined || this.#level >= LEVELS_MAX) budget.add(bytes);
-      else if (!budget.tryAdd(bytes)) this.#parts = new Partitions(scratch, this.#level);
+      else if (!budget.tryAdd(bytes))
+        this.#parts = new Partitions(scratch, this.#level, this.#ports.memory);
     }
     return this.#parts === undefined;
   }
@@ -54,7 +55,7 @@ export class PartitionedRows {
   noteFull(): void {
     const { scratch } = this.#ports;
     if (scratch === undefined || this.#level >= LEVELS_MAX) return;
-    this.#parts ??= new Partitions(scratch, this.#level);
+    this.#parts ??= new Partitions(scratch, this.#level, this.#ports.memory);
   }
 
   /** Returns the next batch of results from the spilled partitions. Call only after all input has been consumed. */

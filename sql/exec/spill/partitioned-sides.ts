@@ -8,6 +8,7 @@ import type { Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
 import { Partitions } from './partitions.ts';
+import type { StatementMemory } from '../node-memory.ts';
 
 export class PartitionedSides {
   readonly #left: Partitions;
@@ -20,10 +21,11 @@ export class PartitionedSides {
   constructor(
     scratch: ScratchFiles,
     level: number,
+    memory: StatementMemory | undefined,
     open: (left: Operator, right: Operator) => Operator,
   ) {
-    this.#left = new Partitions(scratch, level);
-    this.#right = new Partitions(scratch, level);
+    this.#left = new Partitions(scratch, level, memory);
+    this.#right = new Partitions(scratch, level, memory);
     this.#open = open;
   }
 

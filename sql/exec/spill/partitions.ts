@@ -5,6 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { Row } from '../../types/datum.ts';
+import type { StatementMemory } from '../node-memory.ts';
 import type { RowKey } from '../row-keys.ts';
 import { RowFile } from './row-file.ts';
 import { hashOf } from '../row-keys.ts';
@@ -19,8 +20,8 @@ export class Partitions {
   readonly #level: number;
   #keyless = 0;
 
-  constructor(scratch: ScratchFiles, level: number) {
-    this.files = Array.from({ length: PARTS.value }, () => new RowFile(scratch));
+  constructor(scratch: ScratchFiles, level: number, memory: StatementMemory | undefined) {
+    this.files = Array.from({ length: PARTS.value }, () => new RowFile(scratch, memory));
     this.#level = level;
   }
 

@@ -9,12 +9,16 @@ import { ScratchError } from '../../../base/scratch.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
+import type { StatementMemory } from '../node-memory.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { readRow, writeRow } from './datum-codec.ts';
 import { scratchFileError } from '../../errors/from-kv.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 const BLOCK_BYTES = threshold('row-file.BLOCK_BYTES', 32 << 10, 32);
+/** A file gets small blocks while less than this much of the budget is free. */
+const FREE_BYTES_MIN = 8 << 20;
+const SMALL_BLOCK_BYTES = 6 << 10;
 
 export class RowFile {
   readonly #scratch: ScratchFiles;
@@ -23,16 +27,23 @@ export class RowFile {
   #block = new ByteWriter(1 << 10);
   /** The file offset at which each block ends. */
   readonly #ends: number[] = [];
+  readonly #blockBytes = BLOCK_BYTES.value;
+  #charged: StatementMemory | undefined;
   count = 0;
 
-  constructor(scratch: ScratchFiles) {
+  /** An operator that fills many files at once passes its `memory`, to which their buffers are then charged. */
+  constructor(scratch: ScratchFiles, memory?: StatementMemory) {
     this.#scratch = scratch;
+    if (memory === undefined) return;
+    if (memory.node.freeBytes >= FREE_BYTES_MIN && memory.take(2 * BLOCK_BYTES.value))
+      this.#charged = memory;
+    else this.#blockBytes = Math.min(SMALL_BLOCK_BYTES, BLOCK_BYTES.value);
   }
 
   add(row: Row): void {
     writeRow(this.#block, row);
     this.count++;
-    if (this.#block.length >= BLOCK_BYTES.value) this.#flush();
+    if (this.#block.length >= this.#blockBytes) this.#flush();
   }
 
   /**
@@ -64,6 +75,7 @@ export class RowFile {
 
   reader(): Operator {
     if (this.#block.length > 0) this.#flush();
+    this.#dropBuffer();
     let next = 0;
     return {
       next: () => this.block(next++),
@@ -76,7 +88,13 @@ export class RowFile {
   close(): void {
     this.#file?.close();
     this.#file = undefined;
-    this.#block.reset();
+    this.#dropBuffer();
+  }
+
+  #dropBuffer(): void {
+    this.#block = new ByteWriter(1 << 10);
+    this.#charged?.giveBack(2 * BLOCK_BYTES.value);
+    this.#charged = undefined;
   }
 
   #flush(): void {
@@ -84,7 +102,7 @@ export class RowFile {
     this.#file.append(this.#block.copy());
     this.#ends.push((this.#ends.at(-1) ?? 0) + this.#block.length);
     // A buffer that grew for a wide row is dropped: an operator may have many files open.
-    if (this.#block.length > 2 * BLOCK_BYTES.value) this.#block = new ByteWriter(1 << 10);
+    if (this.#block.length > 2 * this.#blockBytes) this.#block = new ByteWriter(1 << 10);
     else this.#block.reset();
   }
 }

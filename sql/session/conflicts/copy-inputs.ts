@@ -7,16 +7,18 @@ import { ScratchError, type ScratchFiles } from '../../../base/scratch.ts';
 import { scratchFileError } from '../../errors/from-kv.ts';
 import { ByteSpool, type SpooledBlock } from '../../exec/spill/byte-spool.ts';
 import type { Effects } from '../state/effects.ts';
+import type { SessionMemory } from '../state/session-memory.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { StatementRecorder } from './statement-recorder.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-const BLOCK_BYTES = threshold('copy-inputs.BLOCK_BYTES', 256 << 10, 8);
+const BLOCK_BYTES = threshold('copy-inputs.BLOCK_BYTES', 64 << 10, 8);
 const NOT_KEPT = 'the node could not keep its COPY data';
 
 interface CopyingSession {
   readonly block: Pick<TransactionBlock, 'isFresh' | 'log'> | undefined;
   readonly effects: Effects;
+  readonly keptMemory: SessionMemory;
   readonly recorder: Pick<StatementRecorder, 'forbidReplay' | 'replayed'>;
   readonly scratch: ScratchFiles | undefined;
   readonly statement: object | undefined;
@@ -57,7 +59,7 @@ export class CopyInputs {
     }
     this.isInUse = true;
     const { spool, inputs } = (this.#kept ??= {
-      spool: new ByteSpool(scratch),
+      spool: new ByteSpool(scratch, this.#ctx.keptMemory),
       inputs: new WeakMap(),
     });
     input ??= {

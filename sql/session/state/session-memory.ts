@@ -29,6 +29,7 @@ export class SessionMemory {
   constructor(node = new NodeMemory(), borrower: () => Borrower = () => 'superusers') {
     this.#node = node;
     this.#borrower = borrower;
+    node.sessionCount++;
   }
 
   /** Creates the memory account of a new statement. */
@@ -76,6 +77,7 @@ export class SessionMemory {
   }
 
   end(): void {
+    if (!this.#hasEnded) this.#node.sessionCount--;
     this.#hasEnded = true;
     this.#shrinkTo(0);
   }

@@ -82,6 +82,7 @@ import { threshold } from '../../../base/thresholds.ts';
 import { StatementRights } from './statement-rights.ts';
 import { checkedRead } from '../../../base/kv/revocations.ts';
 import { isSealing } from '../conflicts/seals.ts';
+import { FetchedMemory } from '../../exec/fetched-memory.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -96,6 +97,9 @@ export interface SessionOrigin {
 
 /** A statement counts as bulk work after this many time slices. */
 const BULK_YIELDS = threshold('session-state.BULK_YIELDS', 100, 1);
+
+/** While the heap may be exhausted, long statements stop, and ask again at this interval. */
+const HEAP_POLL_MS = 50;
 
 export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
@@ -150,12 +154,23 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly databaseCounts: SessionContext['databaseCounts'];
   readonly related: RelatedTables;
   readonly pause = (): Promise<void> => {
-    if (isHeapExhausted()) this.abort(heapExhausted());
-    return this.whenNoticesRead() ?? this.#bulkPacer()?.pause() ?? this.shared.runQueue.nextTurn();
+    const isExhausted = isHeapExhausted();
+    if (isExhausted === true) this.abort(heapExhausted());
+    else if (isExhausted === undefined && !this.signal.aborted)
+      return new Promise((resume) => {
+        this.shared.env.scheduler.after(HEAP_POLL_MS, () => resume(this.pause()));
+      });
+    return (
+      this.whenNoticesRead() ??
+      this.#bulkPacer()?.pause() ??
+      this.shared.runQueue.nextTurn(this.hasPriority ? 'superuser' : 'statement')
+    );
   };
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;
   scratch: ScratchFiles | undefined;
+  /** What the gateway holds for the running statement. */
+  reads: FetchedMemory | undefined;
 
   // `QuorateSession` writes these fields: the first four when it is created, and the others for each message.
   startSession: ((ctx: SessionState) => { close(): void }) | undefined;
@@ -233,7 +248,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.related = relatedTables(this);
     this.idleness = new Idleness(shared.env.clock);
     this.advisory = new AdvisoryLocks(this);
-    cancellationOf(this.signal).group = this.advisory.group;
+    this.#claimSignal();
     this.notifications = new Notifications(this);
     this.replication = shared.features.openReplication(this);
   }
@@ -344,13 +359,30 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (this.tracer?.trace !== undefined)
       cancellationOf(this.#abort.signal).meter = cancellationOf(this.signal).meter;
     this.signal = this.#abort.signal;
-    cancellationOf(this.signal).group = this.advisory.group;
+    this.#claimSignal();
     this.block?.txn.listenTo(this.signal);
+  }
+
+  #claimSignal(): void {
+    const cancellation = cancellationOf(this.signal);
+    cancellation.group = this.advisory.group;
+    cancellation.memory = this;
+  }
+
+  coverRead(bytes: number, isOptional: boolean): boolean {
+    // A read can outlast its statement, and nothing would then release its memory.
+    if (!this.isRunning) return true;
+    this.reads ??= new FetchedMemory(this.keptMemory.forStatement());
+    return this.reads.tryCover(bytes, isOptional);
   }
 
   /** Renews the signal if nothing but `reason` has aborted it. */
   withdrawAbort(reason: unknown): void {
     if (this.abortCount === 1 && this.signal.reason === reason) this.renewSignal();
+  }
+
+  get hasPriority(): boolean {
+    return borrowerOf(this.settings.config) === 'superusers';
   }
 
   pauseIfDue(): Promise<void> | undefined {

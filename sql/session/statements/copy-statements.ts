@@ -67,24 +67,28 @@ import { checkReadOnly, openPlan } from '../run/open-plan.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
 import { domainsSeeWrites } from '../../compile/domain-checks.ts';
 import { checksSeeWrites } from '../../compile/table-checks.ts';
+import type { StatementMemory } from '../../exec/node-memory.ts';
 
 interface CopyCall {
   readonly job: Job;
   readonly statement: Copy;
   readonly mode: RunMode;
   readonly counts: CopyCounts;
+  readonly memory: StatementMemory;
 }
 
 export function* runCopy(
   ctx: SessionContext,
   planned: PlannedRunner,
-  call: Omit<CopyCall, 'counts'>,
+  call: Omit<CopyCall, 'counts' | 'memory'>,
 ): Steps<string> {
   const counts = newCopyCounts(call.statement.direction);
   ctx.reportCopy(counts);
+  const memory = ctx.keptMemory.forStatement();
   try {
-    return yield* copy(ctx, planned, { ...call, counts });
+    return yield* copy(ctx, planned, { ...call, counts, memory });
   } finally {
+    memory.end();
     ctx.reportCopy(undefined);
   }
 }
@@ -260,7 +264,7 @@ function* copyIn(
   const where = condition?.holds;
   const warn = (message: string, hint: string): void =>
     ctx.notice(mode.sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message, hint });
-  const ports = { ...execPorts(ctx), format: evalContext, warn };
+  const ports = { ...execPorts(ctx), memory: call.memory, format: evalContext, warn };
   const scope = references.scopeOf({ table, tree, events: ['insert'], columns: [] });
   // A stable function in a check, a default or the condition must not see the rows of this statement.
   evalContext.reads = yield* wait(txn.view());
@@ -406,7 +410,7 @@ function* copyTo(ctx: SessionContext, call: OutputCall, format: CopyFormat): Ste
 
 function* copySource(
   ctx: SessionContext,
-  { statement, job, planned, past, counts }: OutputCall,
+  { statement, job, planned, past, counts, memory }: OutputCall,
   evalContext: SessionEvalContext,
 ): Steps<CopySource> {
   if (statement.table !== undefined) {
@@ -430,7 +434,7 @@ function* copySource(
     return {
       names,
       types: ordinals.flatMap((ordinal) => table.columns[ordinal]?.type ?? []),
-      rows: new TableOutput(ctx, table, ordinals),
+      rows: new TableOutput(ctx, table, ordinals, memory),
     };
   }
   const { query } = statement;

@@ -11,6 +11,9 @@ import type { Datum } from '../../types/datum.ts';
 import { execPorts } from '../run/execution.ts';
 import type { SessionContext, YieldContext } from '../state/session-context.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { BatchMeter } from '../../exec/batch-meter.ts';
+import { FetchedMemory } from '../../exec/fetched-memory.ts';
+import type { StatementMemory } from '../../exec/node-memory.ts';
 
 /** After this many rows, the scan continues with packed rows, which are much cheaper to read from disk. */
 const SHORT_TABLE_ROWS = threshold('copy-table-output.SHORT_TABLE_ROWS', 256, 0);
@@ -19,6 +22,8 @@ export class TableOutput implements Operator {
   readonly #read: RowReader;
   readonly #cursor: KvCursor | undefined;
   readonly #yielder: Yielder;
+  readonly #fetched: FetchedMemory;
+  readonly #meter: BatchMeter;
   readonly #countReads: (rows: number) => void;
   #parts: PackedPart[] = [];
   #rowCount = 0;
@@ -27,7 +32,10 @@ export class TableOutput implements Operator {
     ctx: YieldContext & Pick<SessionContext, 'block' | 'related' | 'settings'>,
     table: TableDescriptor,
     ordinals: readonly number[],
+    memory: StatementMemory,
   ) {
+    this.#fetched = new FetchedMemory(memory);
+    this.#meter = new BatchMeter({ memory });
     const codec = codecOf(table);
     this.#read = codec.narrowReaderOf(ordinals);
     ctx.related.countScans(table, table.id, 1);
@@ -38,6 +46,7 @@ export class TableOutput implements Operator {
 
   *next(): Steps<Batch | undefined> {
     if (this.#cursor === undefined) return undefined;
+    this.#meter.reset();
     const batch = yield* this.#rowCount < SHORT_TABLE_ROWS.value
       ? this.#nextRows(this.#cursor)
       : this.#nextPacked(this.#cursor);
@@ -48,13 +57,16 @@ export class TableOutput implements Operator {
   }
 
   *#nextRows(cursor: KvCursor): Steps<Batch | undefined> {
-    return (yield* wait(cursor.next()))?.map((row) => this.#read(row));
+    const rows = yield* wait(cursor.next());
+    this.#fetched.coverRows(rows ?? []);
+    return rows?.map((row) => this.#meter.add(this.#read(row)));
   }
 
   *#nextPacked(cursor: KvCursor): Steps<Batch | undefined> {
     while (this.#parts.length === 0) {
       const parts = yield* nextParts(cursor);
       if (parts === undefined) return undefined;
+      this.#fetched.coverParts(parts);
       this.#parts = parts.toReversed();
     }
     const { rows, from, to } = must(this.#parts.pop());
@@ -63,12 +75,14 @@ export class TableOutput implements Operator {
     for (let row = from; row < to; row++) {
       const values = new Array<Datum>(width).fill(null);
       readPacked(rows, row, values);
-      batch.push(values);
+      batch.push(this.#meter.add(values));
     }
     return batch;
   }
 
   close(): void {
+    this.#meter.reset();
+    this.#fetched.release();
     this.#cursor?.close();
   }
 }

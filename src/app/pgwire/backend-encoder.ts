@@ -53,6 +53,10 @@ const VIEWS_MAX = threshold('backend-encoder.VIEWS_MAX', 16, 1);
 /** A buffer that has grown beyond this size is not reused after its flush. */
 const KEEP_BYTES_MAX = threshold('backend-encoder.KEEP_BYTES_MAX', 256 * 1024, 32);
 
+const GROWN_SPARES_MAX = 16;
+
+/** All connections share the buffers that have grown, so that an idle one keeps only its initial buffer. */
+const grownSpares: Buffer[] = [];
 const EMPTY = Buffer.alloc(0);
 const READY_FOR_QUERY = {
   I: Buffer.from('Z\0\0\0\x05I'),
@@ -149,8 +153,12 @@ export class BackendEncoder {
 
   /** Signals that the bytes of the last `take` are no longer in use, so that their buffer can be reused. */
   giveBack(): void {
-    if (this.length === 0 && this.#spare !== undefined) this.#buffer = this.#spare;
+    const spare = this.#spare;
     this.#spare = undefined;
+    if (spare === undefined) return;
+    if (spare.length <= INITIAL_BYTES.value) {
+      if (this.length === 0) this.#buffer = spare;
+    } else if (grownSpares.length < GROWN_SPARES_MAX) grownSpares.push(spare);
   }
 
   /* ---------- message parts ---------- */
@@ -284,7 +292,10 @@ export class BackendEncoder {
     if (needed <= this.#buffer.length) return;
     let size = Math.max(INITIAL_BYTES.value, this.#buffer.length * 2);
     while (size < needed) size *= 2;
-    const grown = Buffer.allocUnsafeSlow(size);
+    const spare =
+      size > INITIAL_BYTES.value && size <= KEEP_BYTES_MAX.value ? grownSpares.pop() : undefined;
+    const grown =
+      spare !== undefined && spare.length >= size ? spare : Buffer.allocUnsafeSlow(size);
     this.#buffer.copy(grown, 0, 0, this.length);
     this.#buffer = grown;
   }

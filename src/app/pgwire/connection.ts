@@ -331,7 +331,7 @@ export class Connection {
       const isNewRequest =
         lastType === EXECUTE_TYPE ? !decoder.isSyncNext() : BEFORE_READY.includes(lastType);
       const needsTurn = isNewRequest && !hasTurn && session !== undefined && decoder.hasMessage();
-      if (needsTurn && !this.#host.requests.admits()) {
+      if (needsTurn && !this.#host.requests.admits() && !this.#mayPass(session)) {
         this.#queue(session);
         return;
       }
@@ -358,11 +358,15 @@ export class Connection {
     if (this.#encoder.length > 0) this.#flushLater();
   }
 
+  #mayPass(session: Session): boolean {
+    return session.hasPriority === true && this.#host.requests.mayPass();
+  }
+
   /** Queues the connection, because this event-loop iteration has no time for its next request. */
   #queue(session: Session): void {
     const isInTransaction = session.status !== 'I' || this.#decoder.lastType === EXECUTE_TYPE;
     this.#isHandling = session.isQueued = true;
-    this.#host.requests.add(this.#onTurn, isInTransaction);
+    this.#host.requests.add(this.#onTurn, isInTransaction, session.hasPriority);
   }
 
   readonly #onTurn = (): void => {

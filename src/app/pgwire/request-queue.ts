@@ -11,6 +11,8 @@
  * Requests of open transactions go first, because those hold locks and snapshots. Other requests get every ninth turn at
  * least, and each class is served in FIFO order. A request keeps no place once it has started, so the queue cannot
  * cause a deadlock. It has at most one entry for each SQL connection or call of etcd's API.
+ *
+ * Superusers have such a lane of their own, which gets every other turn. An operator can thus reach an overloaded node.
  */
 import type { Env } from '../../../base/env/env.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -27,14 +29,41 @@ type QueueEnv = Pick<Env, 'counters'> & {
   readonly scheduler: Pick<Env['scheduler'], 'defer' | 'deferLast' | 'runQueue' | 'isPunctual'>;
 };
 
+class Lane {
+  /** The functions that start the waiting requests, each with its time of arrival. */
+  readonly inTransaction = new Map<() => void, number>();
+  readonly others = new Map<() => void, number>();
+  #overtakes = 0;
+
+  get isEmpty(): boolean {
+    return this.inTransaction.size + this.others.size === 0;
+  }
+
+  /** Chooses the request that starts next. The caller must remove it. */
+  choose(): (() => void) | undefined {
+    const { inTransaction, others } = this;
+    const mayOvertake = inTransaction.size > 0 && this.#overtakes < OVERTAKES_MAX.value;
+    const isOtherNext = others.size > 0 && !mayOvertake;
+    this.#overtakes = isOtherNext || others.size === 0 ? 0 : this.#overtakes + 1;
+    return (isOtherNext ? others : inTransaction).keys().next().value;
+  }
+
+  /** Returns the request's time of arrival, or undefined if it is not in this lane. */
+  remove(start: () => void): number | undefined {
+    const addedMs = this.inTransaction.get(start) ?? this.others.get(start);
+    if (!this.inTransaction.delete(start)) this.others.delete(start);
+    return addedMs;
+  }
+}
+
 export class RequestQueue {
   readonly #env: QueueEnv;
-  /** The functions that start the waiting requests, each with its time of arrival. */
-  readonly #inTransaction = new Map<() => void, number>();
-  readonly #others = new Map<() => void, number>();
+  readonly #ordinary = new Lane();
+  readonly #superusers = new Lane();
+  #isSuperuserNext = true;
+  #hasPassed = false;
   /** The number of waiting requests. */
   #size = 0;
-  #overtakes = 0;
   #budgetMs = BUDGET_MIN_MS;
   /** The monotonic time at which this iteration's budget is spent. Undefined before its first request. */
   #budgetEndMs: number | undefined;
@@ -49,10 +78,18 @@ export class RequestQueue {
     return this.#env.scheduler.isPunctual === true || (this.#size === 0 && this.#hasBudget());
   }
 
-  add(start: () => void, isInTransaction: boolean): void {
+  /** Call this for a superuser's request that is not admitted. One in each iteration need not wait for its end. */
+  mayPass(): boolean {
+    const mayPass = !this.#hasPassed && this.#superusers.isEmpty && !this.#ordinary.isEmpty;
+    this.#hasPassed ||= mayPass;
+    return mayPass;
+  }
+
+  add(start: () => void, isInTransaction: boolean, isSuperuser = false): void {
     const { clock, counters } = this.#env;
-    (isInTransaction ? this.#inTransaction : this.#others).set(start, clock.monotonicMs());
-    this.#size = this.#inTransaction.size + this.#others.size;
+    const lane = isSuperuser ? this.#superusers : this.#ordinary;
+    (isInTransaction ? lane.inTransaction : lane.others).set(start, clock.monotonicMs());
+    this.#size++;
     counters.sqlRequestsQueued++;
     counters.sqlRequestsQueuedNow++;
   }
@@ -66,10 +103,9 @@ export class RequestQueue {
 
   /** Removes a request without starting it. Returns false if it was not waiting. */
   remove(start: () => void): boolean {
-    const addedMs = this.#inTransaction.get(start) ?? this.#others.get(start);
+    const addedMs = this.#superusers.remove(start) ?? this.#ordinary.remove(start);
     if (addedMs === undefined) return false;
     const { clock, counters } = this.#env;
-    if (!this.#inTransaction.delete(start)) this.#others.delete(start);
     this.#size--;
     counters.sqlRequestsQueuedNow--;
     counters.sqlQueueMs += clock.monotonicMs() - addedMs;
@@ -87,6 +123,7 @@ export class RequestQueue {
 
   readonly #endIteration = (): void => {
     this.#budgetEndMs = undefined;
+    this.#hasPassed = false;
     this.#budgetMs = this.#size > 0 ? Math.min(2 * this.#budgetMs, BUDGET_MAX_MS) : BUDGET_MIN_MS;
     // A deferred task runs after the next iteration's timers and input, and before its output is sent.
     if (this.#size > 0) this.#env.scheduler.defer(this.#startWaiting);
@@ -94,10 +131,10 @@ export class RequestQueue {
 
   readonly #startWaiting = (): void => {
     while (this.#size > 0 && this.#hasBudget()) {
-      const mayOvertake = this.#inTransaction.size > 0 && this.#overtakes < OVERTAKES_MAX.value;
-      const isOtherNext = this.#others.size > 0 && !mayOvertake;
-      this.#overtakes = isOtherNext || this.#others.size === 0 ? 0 : this.#overtakes + 1;
-      const [start] = (isOtherNext ? this.#others : this.#inTransaction).keys();
+      const start = this.#isSuperuserNext
+        ? (this.#superusers.choose() ?? this.#ordinary.choose())
+        : (this.#ordinary.choose() ?? this.#superusers.choose());
+      this.#isSuperuserNext = !this.#isSuperuserNext;
       if (start !== undefined && this.remove(start)) start();
     }
   };

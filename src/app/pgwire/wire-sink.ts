@@ -231,7 +231,10 @@ export class WireSink implements ResultSink {
   async #hold(): Promise<void> {
     this.areNoticesDue = true;
     this.sendNotices();
-    const held = (this.#held ??= { spool: new ByteSpool(this.#session?.scratch), blocks: [] });
+    const held = (this.#held ??= {
+      spool: new ByteSpool(this.#session?.scratch, this.#session?.openMemory?.()),
+      blocks: [],
+    });
     this.isHolding = true;
     const bytes = this.#out.take();
     this.#resultMark = this.#out.mark();

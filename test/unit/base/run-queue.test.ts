@@ -5,7 +5,11 @@ import { TimeSlice } from '../../../sql/exec/time-slice.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 
 /** Runs ten long statements, and returns those that got a slice in each of six event-loop iterations. */
-async function turnsBeside(otherWorkMs: number, backgroundId?: number): Promise<number[][]> {
+async function turnsBeside(
+  otherWorkMs: number,
+  backgroundId?: number,
+  superuserId?: number,
+): Promise<number[][]> {
   let nowMs = 0;
   let lastTasks: (() => void)[] = [];
   const queue = new RunQueue({
@@ -15,7 +19,9 @@ async function turnsBeside(otherWorkMs: number, backgroundId?: number): Promise<
   const iterations: number[][] = [];
   const statement = async (id: number): Promise<void> => {
     for (;;) {
-      await queue.nextTurn(id === backgroundId ? 'background' : 'statement');
+      await queue.nextTurn(
+        id === backgroundId ? 'background' : id === superuserId ? 'superuser' : 'statement',
+      );
       iterations.at(-1)?.push(id);
       nowMs++;
     }
@@ -46,6 +52,10 @@ it('resumes only a few statements after a stall', async () => {
 
 it('alternates between a background job and the statements', async () => {
   expect(await turnsBeside(0.1, 9)).toEqual([[9], [0], [9], [1], [9], [2]]);
+});
+
+it('gives a superuser a turn in each round', async () => {
+  expect(await turnsBeside(0.1, 9, 8)).toEqual([[9], [8], [0], [9], [8], [1]]);
 });
 
 it('grants no further time slices in an iteration that has become long', async () => {

@@ -63,6 +63,32 @@ describe('a server with a budget of 16 MiB', () => {
     expect(memory.heldBytes).toBe(0);
   });
 
+  it('charges the unfinished row of a COPY', async () => {
+    const client = await connect();
+    client.send(serialize.query('CREATE TABLE t (v text); COPY t FROM STDIN'));
+    await client.until('G');
+    const part = serialize.copyData(Buffer.alloc(MIB / 32, 'x'));
+    for (let i = 0; i < 64; i++) client.send(part);
+    await vi.waitFor(() => expect(memory.heldBytes).toBeGreaterThanOrEqual(4 * MIB), 10_000);
+    for (let i = 0; i < 320; i++) client.send(part);
+    client.send(serialize.copyDone());
+    expect((await client.until('E')).at(-1)?.body.toString()).toContain('53200');
+    await client.until('Z');
+    await untilHeld(0);
+  });
+
+  it('charges the rows of a COPY until its client has read them', async () => {
+    const client = await connect();
+    const rows = "SELECT repeat('x', 1000) FROM generate_series(1, 20000)";
+    client.send(serialize.query(`CREATE TABLE t AS ${rows}`));
+    await client.until('Z');
+    client.stopReading();
+    client.send(serialize.query('COPY t TO STDOUT'));
+    await vi.waitFor(() => expect(memory.heldBytes).toBeGreaterThan(MIB), 10_000);
+    client.destroy();
+    await untilHeld(0);
+  });
+
   it('charges a long row until its client has read it', async () => {
     const client = await connect();
     client.send(

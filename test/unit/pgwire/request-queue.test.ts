@@ -6,7 +6,7 @@ import { ManualScheduler } from '../../support/manual-scheduler.ts';
 
 /**
  * Submits requests that take 0.25 ms each, and returns those that started together. A capital letter stands for a
- * request of an open transaction. A space ends a burst, and the next one arrives when the queue is empty.
+ * request of an open transaction, and a digit for one of a superuser. A space ends a burst, and the next one arrives when the queue is empty.
  */
 async function started(requests: string, counters = new Counters()): Promise<string[]> {
   let nowMs = 0;
@@ -19,8 +19,8 @@ async function started(requests: string, counters = new Counters()): Promise<str
         order += name;
         nowMs += 0.25;
       };
-      if (queue.admits()) start();
-      else queue.add(start, name < 'a');
+      if (queue.admits() || (/\d/.test(name) && queue.mayPass())) start();
+      else queue.add(start, /[A-Z]/.test(name), /\d/.test(name));
     }
     for (let left = burst.length; left > 0; left--) {
       order += ' ';
@@ -54,4 +54,8 @@ it('returns to the short budget once the queue is empty', async () => {
 it('prefers open transactions, but gives other requests every ninth turn', async () => {
   const order = await started('abxyzABCDEFGHIJKLMNOPQ');
   expect(order.join('')).toBe('abABCDEFGHxIJKLMNOPyQz');
+});
+
+it('lets one superuser pass, and gives the others every other turn', async () => {
+  expect((await started('abcdEFg0123')).join('')).toBe('ab01E2F3cdg');
 });

@@ -45,16 +45,25 @@ export class LongestPauses {
 }
 
 /** The performance entry that an observer receives for the type `gc`. */
-type GcEntry = PerformanceEntry & { readonly detail: { readonly kind: number } };
+type GcEntry = PerformanceEntry & {
+  readonly detail: { readonly kind: number; readonly flags: number };
+};
 
 export interface GcMonitor {
   readonly minor: Readonly<GcTotals>;
   readonly major: Readonly<GcTotals>;
+  /** The major collections that the process has requested. They count in `major` too. */
+  readonly forced: Readonly<Pick<GcTotals, 'ms'>>;
   readonly longest: LongestPauses;
 }
 
 export function watchGc(): GcMonitor {
-  const watch = { minor: noTotals(), major: noTotals(), longest: new LongestPauses() };
+  const watch = {
+    minor: noTotals(),
+    major: noTotals(),
+    forced: { ms: 0 },
+    longest: new LongestPauses(),
+  };
   const observer = new PerformanceObserver((list) => {
     for (const { startTime, duration, detail } of list.getEntries() as GcEntry[]) {
       const totals =
@@ -62,6 +71,8 @@ export function watchGc(): GcMonitor {
       totals.count++;
       totals.ms += duration;
       if (duration > totals.msMax) totals.msMax = duration;
+      const isForced = (detail.flags & constants.NODE_PERFORMANCE_GC_FLAGS_FORCED) !== 0;
+      if (isForced && totals === watch.major) watch.forced.ms += duration;
       watch.longest.add({ endedMs: startTime + duration, ms: duration });
     }
   });

@@ -2,6 +2,8 @@
  * The heap gauge of a real process. V8 reports live objects and garbage as one number, so when that number is near the
  * limit, the gauge forces a collection and measures again. V8's own collections run much earlier, so this happens only
  * when the heap really is filling up. If too much is still live, the gauge evicts caches before it refuses.
+ *
+ * Forced collections have a budget of time. While that is used up, the gauge must count the garbage as live.
  */
 import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
@@ -25,6 +27,18 @@ const FOR_RUNNING: Thresholds = { collectAbove: 0.86, refuseAbove: 0.78 };
 const EXHAUSTED_MS = 20;
 /** The part of the caches that each round of eviction keeps. Each round costs a full collection. */
 const KEPT_FRACTIONS = [2 / 3, 0];
+/** The size of the caches is an estimate. They are evicted only if this many times their size would be enough. */
+const CACHE_FACTOR = 3;
+
+/** Live data should stay below this fraction, so that garbage seldom forces a collection. */
+const WANTED_MAX = 0.64;
+/** With the burst, forced collections take less than a tenth of any minute. */
+const COLLECTING_SHARE = 1 / 15;
+const BURST_MS = 1000;
+/** The rest of the burst is kept for allocations that would not fit otherwise. */
+const EARLY_BURST_MS = BURST_MS / 3;
+/** Without a collection, an allocation is granted up to this fraction. It fits then even if nothing is garbage. */
+const UNMEASURED_MAX = 0.95;
 
 export interface HeapLimits {
   /** The limit for V8's old space. */
@@ -33,54 +47,92 @@ export interface HeapLimits {
   readonly totalBytes: number;
 }
 
+export interface HeapUsers {
+  readonly caches: CacheMemory;
+  /** Called after each forced collection with the room below `WANTED_MAX`, which can be negative. */
+  noteRoom(bytes: number): void;
+}
+
 export class V8HeapGauge implements HeapGauge {
   readonly #limits: HeapLimits;
-  readonly #caches: CacheMemory | undefined;
-  #collect: (() => void) | undefined;
+  readonly #users: HeapUsers | undefined;
+  readonly #collector: () => void;
   #exhaustedUntilMs = 0;
   #tightUntilMs = 0;
+  /** When the forced collections so far will have taken only their share of the time. */
+  #repaidAtMs = 0;
 
-  constructor(limits: HeapLimits, caches?: CacheMemory) {
-    this.#caches = caches;
+  constructor(limits: HeapLimits, users?: HeapUsers, collect = collectAll) {
+    this.#users = users;
     this.#limits = limits;
+    this.#collector = collect;
   }
 
   get heapBytes(): number {
     return this.#limits.heapBytes;
   }
 
-  hasRoomFor(bytes: number): boolean {
-    const isPossible = bytes <= this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove;
-    return isPossible && this.#fits(bytes, FOR_ALLOCATIONS);
+  hasRoomFor(bytes: number, isOptional = false): boolean {
+    if (bytes > this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove) return false;
+    const fits = this.#fits(bytes, FOR_ALLOCATIONS, EARLY_BURST_MS);
+    if (fits !== undefined) return fits;
+    if (this.#fractionWith(bytes) <= UNMEASURED_MAX) return true;
+    return !isOptional && this.#fits(bytes, FOR_ALLOCATIONS, BURST_MS) === true;
   }
 
-  isExhausted(): boolean {
+  isExhausted(): boolean | undefined {
     if (performance.now() < this.#exhaustedUntilMs) return true;
-    if (this.#fits(0, FOR_RUNNING)) return false;
-    this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
-    return true;
+    const fits = this.#fits(0, FOR_RUNNING, BURST_MS);
+    if (fits === false) this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
+    return fits === undefined ? undefined : !fits;
   }
 
   isTight(): boolean {
     if (this.#fractionWith(0) <= FOR_SPILLABLE.collectAbove) return false;
-    if (performance.now() < this.#tightUntilMs) return true;
-    (this.#collect ??= garbageCollector())();
+    if (performance.now() < this.#tightUntilMs || !this.#mayCollect(EARLY_BURST_MS)) return true;
+    this.#collect();
     if (this.#fractionWith(0) <= FOR_SPILLABLE.refuseAbove) return false;
     this.#tightUntilMs = performance.now() + TIGHT_MS;
     return true;
   }
 
-  #fits(bytes: number, { collectAbove, refuseAbove }: Thresholds): boolean {
+  /** Returns undefined if only a collection could tell, and none is allowed now. */
+  #fits(
+    bytes: number,
+    { collectAbove, refuseAbove }: Thresholds,
+    burstMs: number,
+  ): boolean | undefined {
     if (this.#fractionWith(bytes) <= collectAbove) return true;
-    this.#collect ??= garbageCollector();
+    if (!this.#mayCollect(burstMs)) return undefined;
     this.#collect();
     for (const fraction of KEPT_FRACTIONS) {
       if (this.#fractionWith(bytes) <= refuseAbove) return true;
-      if (this.#caches === undefined || this.#caches.bytes === 0) return false;
-      this.#caches.shrinkTo(this.#caches.bytes * fraction);
+      const caches = this.#users?.caches;
+      if (
+        caches === undefined ||
+        this.#fractionWith(bytes - CACHE_FACTOR * caches.bytes) > refuseAbove
+      )
+        return false;
+      caches.shrinkTo(caches.bytes * fraction);
       this.#collect();
     }
     return this.#fractionWith(bytes) <= refuseAbove;
+  }
+
+  #mayCollect(burstMs: number): boolean {
+    return (this.#repaidAtMs - performance.now()) * COLLECTING_SHARE < burstMs;
+  }
+
+  #collect(): void {
+    const startMs = performance.now();
+    this.#collector();
+    const spentMs = performance.now() - startMs;
+    this.#repaidAtMs = Math.max(this.#repaidAtMs, startMs) + spentMs / COLLECTING_SHARE;
+    const { used_heap_size: used, external_memory: external } = v8.getHeapStatistics();
+    const { heapBytes, totalBytes } = this.#limits;
+    this.#users?.noteRoom(
+      Math.min(heapBytes * WANTED_MAX, totalBytes * WANTED_MAX - external) - used,
+    );
   }
 
   #fractionWith(bytes: number): number {
@@ -90,8 +142,8 @@ export class V8HeapGauge implements HeapGauge {
   }
 }
 
-function garbageCollector(): () => void {
+function collectAll(): void {
   // Free buffers during the collection itself, so that they are no longer counted right after it.
   v8.setFlagsFromString('--no-concurrent-array-buffer-sweeping');
-  return collector();
+  collector()();
 }

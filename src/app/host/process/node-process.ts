@@ -33,7 +33,6 @@ import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
 import { NodeScratchFiles } from '../../../../base/env/node/disk/scratch-files.ts';
 import { letHeapGrow } from '../../../../base/env/node/heap/heap-growth.ts';
 import { nurseryPolicy } from '../../../../base/env/node/heap/nursery.ts';
-import { V8HeapGauge } from '../../../../base/env/node/heap/v8-heap-gauge.ts';
 import type { Latency } from '../../../../base/env/node/latency/delayed-ports.ts';
 import { delayedDisk, delayedNetwork } from '../../../../base/env/node/latency/delayed-ports.ts';
 import { preciseTimer } from '../../../../base/env/node/latency/precise-timer.ts';
@@ -53,7 +52,6 @@ import { pinoLogger } from '../../../../base/env/node/pino-logger.ts';
 import { heapLimitBytes, watchProcess } from '../../../../base/env/node/process-usage.ts';
 import { PasswordStretcher } from '../../../../base/env/node/stretch-password.ts';
 import { QuorateError } from '../../../../base/errors.ts';
-import { installHeapGauge } from '../../../../base/heap-gauge.ts';
 import { nodeId } from '../../../../base/ids.ts';
 import type { NetworkStatus } from '../../admin/status.ts';
 import type { CallHandler } from '../../console/calls.ts';
@@ -99,6 +97,7 @@ import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
 import { SHORTAGE_WAITS, isShortage } from '../../../../base/env/node/shortage.ts';
 import { descriptors } from '../../../../base/env/node/descriptors.ts';
 import { PROCESS_CACHES } from '../../../../base/cache/process-cache.ts';
+import { watchHeap } from './watch-heap.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
 const DRAIN_MAX_MS = 7000;
@@ -350,7 +349,7 @@ async function openNode(
   const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
   memory.caches.include(PROCESS_CACHES);
   const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
-  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes()), memory.caches));
+  watchHeap(heapLimitsOf(budgetBytes, heapLimitBytes()), memory, env.scheduler);
   // The default of a demo is not saved, so that its directory can be moved or copied.
   const demoBackupDir = faulty === undefined ? undefined : path.join(dir, '..', 'backups');
   const { backupDir = demoBackupDir } = config.settings;

@@ -12,6 +12,7 @@ it('keeps the written blocks and the refused one', async () => {
   let checks = 0;
   const spool = new ByteSpool(
     new NodeScratchFiles(directory, () => Promise.resolve(checks++ === 0)),
+    undefined,
   );
   // The last block is large enough to cause a second check of the free space.
   const added = [200_000, 200_000, 100, 64 << 20].map((length, i) => Buffer.alloc(length, i));

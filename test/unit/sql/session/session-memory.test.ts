@@ -202,6 +202,20 @@ it('aborts a statement when the heap is exhausted, and no exception handler catc
   expect(await linesOf(session, 'SELECT 1')).toEqual(['1']);
 });
 
+it('pauses a long statement while the heap cannot be measured', async () => {
+  const harness = makeHarness();
+  const session = await harness.open();
+  installHeapGauge({ hasRoomFor: () => true, isExhausted: () => undefined });
+  const lines: string[] = [];
+  const running = linesOf(session, 'SELECT count(*) FROM generate_series(1, 20000)');
+  void running.then((found) => lines.push(...found));
+  await settle();
+  expect(lines).toEqual([]);
+  installHeapGauge(undefined);
+  harness.time.advance(50);
+  expect(await running).toEqual(['20000']);
+});
+
 it.each([
   `repeat('x', 9000000)`,
   `rpad('x', 9000000)`,
@@ -216,12 +230,18 @@ it.each([
   await expect(linesOf(session, `SELECT ${value} IS NULL`)).rejects.toMatchObject(FULL);
 });
 
-it('checks for free heap before a large row at the end of a batch', async () => {
+it('accepts a row by its size, however full the heap is', async () => {
   const session = await nodeOf(Infinity).open();
   await linesOf(session, 'CREATE TABLE t (id int PRIMARY KEY, v text)');
-  installHeapGauge({ hasRoomFor: (bytes) => bytes < 8 * MIB, isExhausted: () => false });
-  const sql = `INSERT INTO t SELECT i, repeat('x', i / 40 * 2000000) FROM generate_series(1, 40) i`;
-  await expect(linesOf(session, sql)).rejects.toMatchObject(FULL);
+  const hasRoomFor = (bytes: number) => bytes < 8 * MIB;
+  installHeapGauge({ heapBytes: 40 * MIB, hasRoomFor, isExhausted: () => false });
+  const insert = (bytes: number) =>
+    linesOf(
+      session,
+      `INSERT INTO t SELECT i, repeat('x', i / 40 * ${bytes}) FROM generate_series(1, 40) i`,
+    );
+  await expect(insert(2 * MIB + 1)).rejects.toMatchObject({ sqlState: '54000' });
+  await insert(2 * MIB);
 });
 
 it.each<[limitMib: number, nodeCount: number, budgetMib: number | undefined]>([
