@@ -41,8 +41,8 @@ export function backupFlags(dir: string): string[] {
 
 export class Endurance implements SideWork {
   /**
-   * This node runs from the beginning to the end, so that a leak would show. The others' memory depends on their last
-   * restart.
+   * This node runs from the beginning to the end, so that a slow leak would show. The others' memory also depends on
+   * their last restart, so they may grow to its level.
    */
   readonly spared = 1;
   readonly #stage: Stage;
@@ -76,9 +76,9 @@ export class Endurance implements SideWork {
   async betweenFaults(): Promise<void> {
     await pause(CALM_MS);
     const { cluster } = this.#stage;
-    const pid = String(cluster.pidOf(this.spared));
-    this.#usage.add(`memory of node ${this.spared}`, await kibOf('ps', '-o', 'rss=', '-p', pid));
     for (const node of cluster.nodes) {
+      const memoryKib = await kibOf('ps', '-o', 'rss=', '-p', String(cluster.pidOf(node.id)));
+      this.#usage.add(memoryOf(node.id), memoryKib);
       const dir = this.#machines.dirOf(node);
       const logKib = await kibOf('du', '-sk', path.join(dir, 'raft'));
       this.#usage.add(`Raft log of node ${node.id}`, logKib, RAFT_LOG_KIB_MAX);
@@ -93,7 +93,7 @@ export class Endurance implements SideWork {
     print(`schema changes: ${await this.#changing}`);
     print(this.#usage.table());
     await this.#checkRestore();
-    return [...this.#problems, ...this.#usage.problems()];
+    return [...this.#problems, ...this.#usage.problems(memoryOf(this.spared))];
   }
 
   /** Returns the number of changes made. */
@@ -133,6 +133,10 @@ export class Endurance implements SideWork {
       await fresh.stop();
     }
   }
+}
+
+function memoryOf(nodeId: number): string {
+  return `memory of node ${nodeId}`;
 }
 
 /** Returns the number that a command prints first. `du` also fails if a file vanishes, but still prints its sum. */

@@ -71,8 +71,13 @@ export class Machines {
   }
 
   keepLog(node: ClusterNode, toDir: string): void {
-    const from = path.join(this.dirOf(node), 'log');
-    if (fs.existsSync(from)) fs.copyFileSync(from, path.join(toDir, `node${node.id}.log`));
+    for (const [dir, name] of [
+      [this.dirOf(node), 'log'],
+      [node.dir, 'output'],
+    ] as const) {
+      const from = path.join(dir, name);
+      if (fs.existsSync(from)) fs.copyFileSync(from, path.join(toDir, `node${node.id}.${name}`));
+    }
   }
 
   close(): void {

@@ -15,6 +15,7 @@ import type { Random } from '../../base/env/env.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { startOnHosts } from '../hosts/host-cluster.ts';
 import { HostNetwork } from '../hosts/host-network.ts';
+import { startCapped } from '../support/memory-cap.ts';
 import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { Availability } from './availability.ts';
@@ -28,6 +29,7 @@ import { NETWORK_SCENARIO_FAULTS } from './network-faults.ts';
 import { NetworkScenario } from './network.ts';
 import type { Options } from './options.ts';
 import { readOptions } from './options.ts';
+import { Overload } from './overload/overload.ts';
 import { inPrivateNetwork } from './private-network.ts';
 import type { Stage } from './stage.ts';
 import { PREVIOUS_RELEASE } from './upgrade.ts';
@@ -59,6 +61,8 @@ class Chaos {
         return this.#runFaults();
       case 'network':
         return this.#runNetwork();
+      case 'overload':
+        return this.#runOverload();
       case 'members':
         return this.#using(await ProcessCluster.start({ flags: MEMBER_FLAGS }), async (stage) =>
           this.#judge(await new MemberChanges(stage).play()),
@@ -115,6 +119,12 @@ class Chaos {
     }
   }
 
+  async #runOverload(): Promise<number> {
+    return this.#using(await startCapped(this.#options.nodes, SHORT_HISTORY), async ({ cluster }) =>
+      this.#report(await new Overload(cluster, this.#options, print).play(), 'the node logs'),
+    );
+  }
+
   /** Runs a scenario, then keeps the nodes' logs and stops the cluster. */
   async #using(cluster: ProcessCluster, play: (stage: Stage) => Promise<number>): Promise<number> {
     const random = this.#random;
@@ -142,8 +152,12 @@ class Chaos {
     print(check.stdout.trim());
     if (check.status !== 0)
       problems.push(`the history in ${file} failed the strict serializability check`);
+    return this.#report(problems, 'the history and the node logs');
+  }
+
+  #report(problems: readonly string[], kept: string): number {
     for (const problem of problems) print(`WRONG: ${problem}`);
-    print(`the history and the node logs are in ${this.#dir}`);
+    print(`${kept} are in ${this.#dir}`);
     print(problems.length === 0 ? 'everything held' : 'something did not hold');
     return problems.length === 0 ? 0 : 1;
   }

@@ -5,7 +5,7 @@ import { FAULTS } from './faults.ts';
 import { NETWORK_SCENARIO_FAULTS, NODES } from './network-faults.ts';
 import { hasPgbench } from './pgbench-load.ts';
 
-const SCENARIOS = ['faults', 'endurance', 'network', 'members', 'growth'] as const;
+const SCENARIOS = ['faults', 'endurance', 'overload', 'network', 'members', 'growth'] as const;
 /** Five nodes and the probes must fit on two cores. */
 const NETWORK_THINK_MS = 1000;
 /** Two cores can carry this load, at any number of nodes. */
@@ -78,11 +78,13 @@ export function readOptions(): Options {
   const replicas = values.replicas === undefined ? undefined : Number(values.replicas);
   if (replicas !== undefined && ![3, 5, 7].includes(replicas))
     usage('--replicas must be 3, 5 or 7');
-  const nodes = numberOf('nodes', isNetwork ? NODES.length : 3, 3, 7);
+  const isOverload = scenario === 'overload';
+  const nodes = numberOf('nodes', isNetwork ? NODES.length : 3, isOverload ? 1 : 3, 7);
   if (isNetwork && nodes !== NODES.length)
     usage(`--scenario network always runs ${NODES.length} nodes`);
-  if (values.short && !isNetwork && !hasFaults) usage(`--scenario ${scenario} has no short form`);
-  const minutes = scenario === 'endurance' ? 60 : 5;
+  if (values.short && !isNetwork && !hasFaults && !isOverload)
+    usage(`--scenario ${scenario} has no short form`);
+  const minutes = scenario === 'endurance' ? 60 : isOverload ? 20 : 5;
   const thinkMs = hasFaults ? THINK_MS_PER_NODE * nodes : 0;
   return {
     replicas,

@@ -33,7 +33,11 @@ export class UsageLog {
     return ['median (and peak) usage in each third of the run, in MiB:', ...lines].join('\n');
   }
 
-  problems(): string[] {
+  /** `warmMemory` names the memory of a node that never restarts. Its earlier level is allowed for every node. */
+  problems(warmMemory: string): string[] {
+    const warm = thirdsOf(this.#kib.get(warmMemory) ?? [])
+      .slice(0, 2)
+      .map(medianOf);
     return [...this.#kib].flatMap(([name, samples]) => {
       const limitKib = this.#limitsKib.get(name);
       if (limitKib !== undefined)
@@ -42,7 +46,7 @@ export class UsageLog {
       const [first = 0, second = 0, third = 0] = thirdsOf(samples).map(medianOf);
       const before = Math.max(first, second);
       const isLevel = name.startsWith('memory')
-        ? third <= GROWTH_MAX * before
+        ? third <= GROWTH_MAX * Math.max(before, ...warm)
         : third <= Math.max(FILE_GROWTH_MAX * before, before + FILE_GROWTH_KIB);
       return isLevel || samples.length < SAMPLES_MIN ? [] : `the ${name} did not level off`;
     });

@@ -9,6 +9,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { NO_NAMESPACES, privateNetworkCommand } from '../hosts/host-network.ts';
+import { hasPrlimit } from '../support/memory-cap.ts';
 import { ROOT } from '../support/project-root.ts';
 
 const MAIN = path.join(ROOT, 'test/chaos/main.ts');
@@ -26,8 +27,10 @@ async function chaos(...args: readonly string[]): Promise<string> {
     onTestFinished(() => void child.kill());
   });
   expect(stdout + stderr).toMatch(/\neverything held\n/);
-  expect(stdout).toContain('\nstrictly serializable\n');
-  expect(fs.readdirSync(dir)).toContain('history.jsonl');
+  if (!args.includes('overload')) {
+    expect(stdout).toContain('\nstrictly serializable\n');
+    expect(fs.readdirSync(dir)).toContain('history.jsonl');
+  }
   fs.rmSync(dir, { recursive: true });
   return stdout;
 }
@@ -51,6 +54,15 @@ it.skipIf(!hasNamespaces)(
     ];
     const output = await chaos('--scenario', 'network', '--short', '--faults', faults.join(','));
     for (const fault of faults) expect(output).toMatch(new RegExp(`^\\| ${fault} +\\| 1 `, 'm'));
+  },
+);
+
+it.skipIf(!hasPrlimit)(
+  'stays within 512 MiB and serves while all connections ask for too much',
+  { timeout: 600_000 },
+  async () => {
+    const output = await chaos('--scenario', 'overload', '--short', '--nodes', '1');
+    expect(output).toMatch(/^ {2}scan: [1-9]\d* served, [1-9]\d* refused$/m);
   },
 );
 

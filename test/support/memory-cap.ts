@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { allocatorSettings, heapFlags } from '../../src/app/node/memory-shares.ts';
 import { ProcessCluster } from './process-cluster.ts';
 
-const BUDGET_BYTES = 512 << 20;
+export const BUDGET_BYTES = 512 << 20;
 /** Allowance for thread stacks. The limit counts their full mapped size, although little of it is used. */
 const STACKS_BYTES = 128 << 20;
 /** V8 maps its whole space for compiled code as writable, so the limit counts that too. */

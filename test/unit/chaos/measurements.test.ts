@@ -67,6 +67,8 @@ it('notices usage that keeps growing', () => {
   const log = new UsageLog();
   for (let i = 0; i < 90; i++) {
     log.add('memory of a leak', 300 + 2 * i);
+    log.add('memory of a warm node', 300);
+    log.add('memory of a restarted node', i < 60 ? 200 : 320);
     log.add('cache', Math.min(10 * i, 400) + (i % 7));
     log.add('disk', (100 + 10 * i) << 10);
     log.add('small tables', (20 + i / 4) << 10);
@@ -74,7 +76,7 @@ it('notices usage that keeps growing', () => {
     log.add('log that fills', 10 * i, 890);
     log.add('log with a peak', i === 5 ? 891 : 100, 890);
   }
-  expect(log.problems()).toEqual([
+  expect(log.problems('memory of a warm node')).toEqual([
     'the memory of a leak did not level off',
     'the disk did not level off',
     'the log with a peak exceeded its limit',
