@@ -84,8 +84,9 @@ export function* copyFrom(
       if (chunk.done === true) input.finish();
       else {
         target.counts.bytes += chunk.value.length;
+        // The connection has charged this chunk.
+        unparsed?.cover(inserter.unparsedBytes * INPUT_COPIES, 'unfinished row of COPY');
         inserter.unparsedBytes += chunk.value.length;
-        unparsed?.cover(inserter.unparsedBytes * INPUT_COPIES, 'data of COPY');
         input.push(chunk.value);
       }
       yield* insertRows(inserter, yielder);

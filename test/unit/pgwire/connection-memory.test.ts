@@ -68,7 +68,7 @@ describe('a server with a budget of 16 MiB', () => {
     client.send(serialize.query('CREATE TABLE t (v text); COPY t FROM STDIN'));
     await client.until('G');
     const part = serialize.copyData(Buffer.alloc(MIB / 32, 'x'));
-    for (let i = 0; i < 64; i++) client.send(part);
+    for (let i = 0; i < 128; i++) client.send(part);
     await vi.waitFor(() => expect(memory.heldBytes).toBeGreaterThanOrEqual(4 * MIB), 10_000);
     for (let i = 0; i < 320; i++) client.send(part);
     client.send(serialize.copyDone());
