@@ -13,10 +13,12 @@ export interface CancelListener {
 
 type Listener = CancelListener | (() => void);
 
-/** Charges what the gateway reads for a statement to its session's memory, until that statement ends. */
-export interface ReadMemory {
+/** Charges what the gateway reads and writes for a statement to its session's memory, until that statement ends. */
+export interface GatewayMemory {
   /** Returns whether the gateway may hold `bytes` at a time. An optional read is refused sooner. */
   coverRead(bytes: number, isOptional: boolean): boolean;
+  /** Returns whether the gateway may write `bytes` in one piece, which it copies several times. */
+  coverWrite(bytes: number): boolean;
 }
 
 export class Cancellation {
@@ -28,7 +30,7 @@ export class Cancellation {
   /** Set on a session's token. Every transaction that begins with its signal belongs to this group (TXN-45). */
   declare group: LockGroup | undefined;
   /** Set on a session's token. */
-  declare memory: ReadMemory | undefined;
+  declare memory: GatewayMemory | undefined;
   /** Only `cancel` sets it. */
   isCancelled = false;
   /** Allocated with the first listener, because most tokens never get one. */

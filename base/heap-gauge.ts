@@ -15,9 +15,10 @@ export interface HeapGauge {
   hasRoomFor(bytes: number, isOptional?: boolean): boolean;
   /**
    * Returns whether live objects fill so much of the heap that running statements must be aborted. It may run a garbage
-   * collection to find out. Returns undefined if it needs one, and may not run it yet.
+   * collection to find out. Returns undefined if it needs one, and may not run it yet. Short work that `isUrgent` has a
+   * higher limit.
    */
-  isExhausted(): boolean | undefined;
+  isExhausted(isUrgent?: boolean): boolean | undefined;
   /**
    * Returns whether the heap is so full that data should spill to disk. It may run a garbage collection to find out.
    */
@@ -50,8 +51,8 @@ export function heapSizeBytes(): number {
   return gauge?.heapBytes ?? Infinity;
 }
 
-export function isHeapExhausted(): boolean | undefined {
-  return gauge === undefined ? false : gauge.isExhausted();
+export function isHeapExhausted(isUrgent?: boolean): boolean | undefined {
+  return gauge === undefined ? false : gauge.isExhausted(isUrgent);
 }
 
 export function isHeapTight(): boolean {

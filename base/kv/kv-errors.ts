@@ -31,7 +31,7 @@ export type KvErrorCode =
   | 'too_large'
   /** The transaction has reached a leader's limit on row locks (54000). */
   | 'too_many_locks'
-  /** The node has too little free memory for the large values of a read (53200). */
+  /** The node has too little free memory for the large values of a read or write (53200). */
   | 'out_of_memory'
   /** A range needs a replica whose disk has too little free space for the transaction's writes (53100). */
   | 'disk_full'

@@ -73,6 +73,9 @@ import { type Steps, run, wait } from '../../base/steps.ts';
 /** A transaction with this many locks is a bulk load, and no longer waits for each key after a savepoint. */
 const CATCHING_LOCKS_MAX = threshold('cluster-txn.CATCHING_LOCKS_MAX', 10_000, 2);
 
+/** Smaller writes are grouped into parts of about 1 MiB, which flow control limits. */
+const CHARGED_WRITE_BYTES = 2 << 20;
+
 export class ClusterTxn extends ReadingTxn implements SessionTxn {
   readonly snapshot: TxnSnapshot = new TxnSnapshot(this);
   readonly footprint: Footprint = new Footprint(this);
@@ -374,6 +377,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.footprint.deferred.needsFlush(table))
       return thenMaybe(this.flush(table), this.#write.bind(this, k, value, table));
     this.#beforeWrite(table);
+    if (value !== null && value.length > CHARGED_WRITE_BYTES) this.#charge(value.length);
     if (table !== undefined) this.avoidance.noteWrite(k, table);
     this.footprint.writes.set(k, value);
     this.#checkSize(k, value === null ? 'delete' : 'put');
@@ -382,9 +386,16 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   putPacked(part: PackedPart, table: TableFence | undefined, isBulk = false): MaybePromise<void> {
     return thenMaybe(this.flush(table), () => {
       this.#beforeWrite(table);
+      const bytes = part.rows.sizeOf(part.from, part.to);
+      if (bytes > CHARGED_WRITE_BYTES) this.#charge(bytes);
       this.footprint.writes.setAll(part, isBulk || this.footprint.writes.isLarge);
       if (part.from < part.to) this.#checkSize(part.rows.key(part.from), 'put');
     });
+  }
+
+  #charge(bytes: number): void {
+    if (this.cancellation.memory?.coverWrite(bytes) === false)
+      throw new KvError('out_of_memory', `There is no room to write ${bytes} bytes in one piece.`);
   }
 
   async putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {

@@ -13,6 +13,9 @@ import { type StatementMemory, nodeIsFull } from './node-memory.ts';
 const STEP_BYTES = threshold('fetched-memory.STEP_BYTES', 64 << 10, 4096);
 /** A larger row keeps its large values outside itself. Those are fetched in pieces, and charged with their batch. */
 const VALUE_BYTES_MAX = bulkSizes.rowBytesMax.usual;
+/** The copies of a written row that are alive at one time. The cap lets every row within the limit be written alone. */
+const WRITE_COPIES = 3;
+const WRITE_FRACTION_MAX = 1 / 3;
 
 export class FetchedMemory {
   readonly #memory: StatementMemory;
@@ -45,6 +48,11 @@ export class FetchedMemory {
   /** Throws unless `bytes` in all are charged. `what` names them in the error. */
   cover(bytes: number, what: string): void {
     if (!this.tryCover(bytes, false)) throw nodeIsFull(this.#memory.node, what);
+  }
+
+  tryCoverWrite(bytes: number): boolean {
+    const bytesMax = this.#memory.node.bytesMax * WRITE_FRACTION_MAX;
+    return this.tryCover(Math.min(bytes * WRITE_COPIES, bytesMax), false);
   }
 
   /** Optional input is refused as soon as operators spill. */

@@ -1,8 +1,9 @@
 /**
- * The node-wide memory budget for SQL. It has five kinds of users:
+ * The node-wide memory budget for SQL. It has six kinds of users:
  *
  * - Statements: operators and their batches. Memory that an operator does not release is released with its statement.
  * - Sessions: what a connection keeps between statements (session-memory.ts).
+ * - Busy connections: a fixed amount each, for the many small buffers and objects that are not charged one by one.
  * - Caches: plans, descriptors and more (cache-memory.ts). They are evicted when another user needs their memory.
  * - Backup jobs: their buffers and listings (job-memory.ts).
  * - The counts of each table's scans and rows (usage-counts.ts).
@@ -28,17 +29,15 @@ const HIGH_USAGE_BYTES = threshold('node-memory.HIGH_USAGE_BYTES', 6 << 20, 1024
 const SPILL_FRACTION = 7 / 8;
 /** The fraction of the budget that all sessions together may use. */
 const SESSIONS_FRACTION = 5 / 8;
-/** A full heap reduces the budget by at most this much for each session, and to at least this fraction. */
-const UNCHARGED_BYTES_MAX = 128 << 10;
-const LIMIT_FRACTION_MIN = 1 / 3;
+/** Busy connections are never refused. They leave the rest of the budget, so that some large statements can still run. */
+const CONNECTION_BYTES = 96 << 10;
+const CONNECTIONS_FRACTION = 2 / 3;
 
 export class NodeMemory {
   readonly bytesMax: number;
   readonly reserve: MemoryReserve;
   readonly caches: CacheMemory;
   readonly #onUsageChange: (holdsMany: boolean) => void;
-  /** Less than `bytesMax` while memory outside the budget fills the heap. */
-  #limitBytes: number;
   #heldBytes = 0;
   #sessionBytes = 0;
   #isUsageHigh = false;
@@ -46,11 +45,12 @@ export class NodeMemory {
   backupBytes = 0;
   /** Bytes used by the counts of tables. They are neither refused nor evicted, because they cannot be rebuilt. */
   usageBytes = 0;
-  sessionCount = 0;
+  /** The connections whose request is queued, or has had to wait. */
+  busyConnections = 0;
 
   /** `onMany` is called when statement memory rises to `HIGH_USAGE_BYTES`, and again when it falls below half of that. */
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
-    this.bytesMax = this.#limitBytes = bytesMax;
+    this.bytesMax = bytesMax;
     this.reserve = new MemoryReserve(bytesMax);
     this.caches = new CacheMemory(bytesMax, () => this.freeBytes);
     this.#onUsageChange = onMany;
@@ -78,18 +78,12 @@ export class NodeMemory {
     return this.#heldBytes + this.#sessionBytes + this.backupBytes + this.usageBytes;
   }
 
-  /**
-   * Lets the budget's users grow by only `roomBytes`, as measured in the heap. Each connection has small buffers and
-   * objects that are not charged, and a thousand busy ones have as much as the whole budget of a small node.
-   */
-  limitGrowth(roomBytes: number): void {
-    const limitBytes = Math.floor(this.#usedBytes + this.cacheBytes + roomBytes);
-    const { bytesMax, sessionCount } = this;
-    const floor = Math.max(
-      bytesMax - sessionCount * UNCHARGED_BYTES_MAX,
-      bytesMax * LIMIT_FRACTION_MIN,
+  get #limitBytes(): number {
+    const { bytesMax, busyConnections } = this;
+    return (
+      bytesMax -
+      Math.min(busyConnections * CONNECTION_BYTES, Math.floor(bytesMax * CONNECTIONS_FRACTION))
     );
-    this.#limitBytes = Math.min(bytesMax, Math.max(limitBytes, floor));
   }
 
   shouldSpill(bytes: number): boolean {

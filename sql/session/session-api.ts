@@ -442,7 +442,7 @@ export interface SqlAddress {
 
 /** A connection's account in the node's SQL budget. */
 export interface BufferMemory {
-  readonly node: { readonly bytesMax: number; readonly freeBytes: number };
+  readonly node: { readonly bytesMax: number; readonly freeBytes: number; busyConnections: number };
   /** Returns false if `bytes` do not fit. */
   take(bytes: number): boolean;
   giveBack(bytes: number): void;

@@ -42,6 +42,7 @@ import { RowPages } from './cache/row-pages.ts';
 import type { MemVersion } from './memtable/version-rows.ts';
 import { readChanges } from './scan/changes.ts';
 import { isPieceKey, pieceSpanOf, rowKeyOf } from './large/piece-keys.ts';
+import { Slots } from '../../base/slots.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** A scan with a larger limit is background work, such as measuring a range, and does not load pages. */
@@ -50,6 +51,9 @@ const SHORT_SCAN_ROWS = threshold('mvcc-reader.SHORT_SCAN_ROWS', 1000, 4);
 const BATCH_KEYS_MIN = threshold('mvcc-reader.BATCH_KEYS_MIN', 32, 1);
 /** The most old versions that one batch looks up concurrently. */
 const HISTORY_READS_MAX = threshold('mvcc-reader.HISTORY_READS_MAX', 8, 1);
+/** A long read returns about 1 MiB. One may run for each such part of the page cache, and at least as many as LevelDB has threads. */
+const PAGE_BYTES_PER_READ = 4 << 20;
+const LONG_READS_MIN = threshold('mvcc-reader.LONG_READS_MIN', 4, 1);
 const NO_HEAD_CACHE = new HeadCache(0);
 
 export interface StartState {
@@ -66,6 +70,7 @@ export abstract class MvccReader {
   protected readonly heads: HeadCache;
   protected readonly pages: RowPages;
   readonly #loader: PageLoader;
+  readonly #longReads: Slots;
   #pageBoundsOf: ((key: Key) => Span | undefined) | undefined;
   /** The reads that fill pages. Their scans bypass both caches. */
   readonly #forPages: PageSources['versions'] = {
@@ -99,6 +104,9 @@ export abstract class MvccReader {
     this.options = start.options;
     this.heads = new HeadCache(start.options.headCacheBytes);
     this.pages = new RowPages(start.options);
+    this.#longReads = new Slots(
+      Math.max(LONG_READS_MIN.value, Math.floor(start.options.pageBytes / PAGE_BYTES_PER_READ)),
+    );
     this.#loader = new PageLoader({
       scheduler,
       pageRows: start.options.pageRows,
@@ -217,7 +225,7 @@ export abstract class MvccReader {
   #scanLayers(pages: RowPages | undefined, heads: HeadCache, loader?: PageLoader): ScanLayers {
     return {
       tables: this.tables(),
-      disk: this.isEngineEmpty ? undefined : { engine: this.engine, heads },
+      disk: this.isEngineEmpty ? undefined : { engine: this.engine, heads, slots: this.#longReads },
       loader,
       pages,
       copiesPages: this.options.copiesPages,
@@ -248,7 +256,7 @@ export abstract class MvccReader {
 
   #pageSources(decodedOf?: DecodedColumns): PageSources {
     const { pageRows } = this.options;
-    const layers = { tables: this.tables(), engine: this.engine, pageRows };
+    const layers = { tables: this.tables(), engine: this.engine, pageRows, slots: this.#longReads };
     const { pages, deadSpans } = this;
     return { versions: this.#forPages, pages, deadSpans, layers, decodedOf };
   }

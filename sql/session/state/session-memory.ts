@@ -29,7 +29,6 @@ export class SessionMemory {
   constructor(node = new NodeMemory(), borrower: () => Borrower = () => 'superusers') {
     this.#node = node;
     this.#borrower = borrower;
-    node.sessionCount++;
   }
 
   /** Creates the memory account of a new statement. */
@@ -77,7 +76,6 @@ export class SessionMemory {
   }
 
   end(): void {
-    if (!this.#hasEnded) this.#node.sessionCount--;
     this.#hasEnded = true;
     this.#shrinkTo(0);
   }

@@ -98,8 +98,18 @@ export interface SessionOrigin {
 /** A statement counts as bulk work after this many time slices. */
 const BULK_YIELDS = threshold('session-state.BULK_YIELDS', 100, 1);
 
+/** A superuser's statement counts as short for this many yields, and does not wait for a collection. */
+const URGENT_YIELDS = 4;
 /** While the heap may be exhausted, long statements stop, and ask again at this interval. */
 const HEAP_POLL_MS = 50;
+
+/** How often the statement that began at `statementMs` has yielded. */
+interface Yields {
+  readonly statementMs: number;
+  all: number;
+  writing: number;
+  pacer?: BulkPacer;
+}
 
 export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
@@ -154,7 +164,9 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly databaseCounts: SessionContext['databaseCounts'];
   readonly related: RelatedTables;
   readonly pause = (): Promise<void> => {
-    const isExhausted = isHeapExhausted();
+    const isExhausted = isHeapExhausted(
+      this.hasPriority && this.#yieldsSoFar().all++ < URGENT_YIELDS,
+    );
     if (isExhausted === true) this.abort(heapExhausted());
     else if (isExhausted === undefined && !this.signal.aborted)
       return new Promise((resume) => {
@@ -182,8 +194,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   clientQuery = '';
   statement: BlockStatement | undefined;
 
-  /** How often the statement that began at `statementMs` has yielded. */
-  #yields: { readonly statementMs: number; count: number; pacer?: BulkPacer } | undefined;
+  #yields: Yields | undefined;
   #ctids: CtidNumbers | undefined;
   #ownSequences: SequenceAllocator | undefined;
   #abort = new AbortController();
@@ -370,10 +381,17 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   coverRead(bytes: number, isOptional: boolean): boolean {
+    return this.#gatewayMemory()?.tryCover(bytes, isOptional) !== false;
+  }
+
+  coverWrite(bytes: number): boolean {
+    return this.#gatewayMemory()?.tryCoverWrite(bytes) !== false;
+  }
+
+  #gatewayMemory(): FetchedMemory | undefined {
     // A read can outlast its statement, and nothing would then release its memory.
-    if (!this.isRunning) return true;
-    this.reads ??= new FetchedMemory(this.keptMemory.forStatement());
-    return this.reads.tryCover(bytes, isOptional);
+    if (!this.isRunning) return undefined;
+    return (this.reads ??= new FetchedMemory(this.keptMemory.forStatement()));
   }
 
   /** Renews the signal if nothing but `reason` has aborted it. */
@@ -568,9 +586,15 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   /** Returns a pacer once a statement that changes data or the schema has turned out to be long. */
   #bulkPacer(): BulkPacer | undefined {
     if (this.block?.txn.hasWrites !== true && this.indexBuild === undefined) return undefined;
+    const yields = this.#yieldsSoFar();
+    if (++yields.writing < BULK_YIELDS.value) return undefined;
+    return (yields.pacer ??= new BulkPacer(this.shared.env));
+  }
+
+  #yieldsSoFar(): Yields {
     const { statementMs } = this.time;
-    if (this.#yields?.statementMs !== statementMs) this.#yields = { statementMs, count: 0 };
-    if (++this.#yields.count < BULK_YIELDS.value) return undefined;
-    return (this.#yields.pacer ??= new BulkPacer(this.shared.env));
+    if (this.#yields?.statementMs !== statementMs)
+      this.#yields = { statementMs, all: 0, writing: 0 };
+    return this.#yields;
   }
 }

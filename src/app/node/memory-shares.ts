@@ -208,8 +208,19 @@ export function heapFlags(budgetBytes: number | undefined): readonly string[] {
  * which a small budget cannot afford.
  */
 export function allocatorSettings(budgetBytes: number | undefined): Record<string, string> {
-  const isSmall = budgetBytes !== undefined && budgetBytes < GIB;
-  return isSmall ? { MALLOC_MMAP_THRESHOLD_: String(MIB / 4) } : {};
+  return isSmall(budgetBytes) ? { MALLOC_MMAP_THRESHOLD_: String(MIB / 4) } : {};
+}
+
+/**
+ * Returns the size of the blocks from which Node.js cuts small buffers. One live buffer keeps its whole block alive, and
+ * every connection has a few. A small budget cannot afford that with the default of 64 KiB.
+ */
+export function bufferPoolBytesOf(budgetBytes: number | undefined): number {
+  return isSmall(budgetBytes) ? 8 << 10 : 64 << 10;
+}
+
+function isSmall(budgetBytes: number | undefined): boolean {
+  return budgetBytes !== undefined && budgetBytes < GIB;
 }
 
 /** Returns the heap limit that V8 has when it is started with these shares. */

@@ -21,7 +21,12 @@ import type { Counters } from '../../../base/counters.ts';
 import type { Logger, Timer } from '../../../base/env/env.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type { ClientTimeouts, Session, SessionFactory } from '../../../sql/session/session-api.ts';
+import type {
+  BufferMemory,
+  ClientTimeouts,
+  Session,
+  SessionFactory,
+} from '../../../sql/session/session-api.ts';
 import { UTF8, textEncoding } from '../../../sql/types/text/encoding.ts';
 import type { ErrorFields } from './backend-encoder.ts';
 import { BackendEncoder } from './backend-encoder.ts';
@@ -94,6 +99,8 @@ export class Connection {
   #session: Session | undefined;
   #extended: ExtendedProtocol | undefined;
   #memory: ConnectionMemory | undefined;
+  /** The node's SQL budget. After login, it counts this connection while `#isHandling` is true. */
+  #budget: BufferMemory['node'] | undefined;
   /** The session's timeouts that the socket was last given. */
   #timeouts: ClientTimeouts | undefined;
   #isHandling = false;
@@ -280,7 +287,7 @@ export class Connection {
   #isBacklogFull(): boolean {
     const bytes = this.#decoder.bufferedBytes();
     if (this.#session === undefined || this.#session.isQueued)
-      return bytes > WAITING_BYTES_HIGH.value;
+      return bytes >= WAITING_BYTES_HIGH.value;
     if (bytes > INPUT_BYTES_HIGH.value) return true;
     return (
       bytes >= BACKLOG_STEP_BYTES.value && this.#memoryOfBuffers()?.tryCoverBacklog(bytes) === false
@@ -339,7 +346,7 @@ export class Connection {
         const handled = this.#handleNext();
         if (handled === false) break;
         if (handled instanceof Promise) {
-          this.#isHandling = true;
+          this.#setHandling(true);
           void handled.then(this.#onHandled, this.#onFailed);
           return;
         }
@@ -365,7 +372,8 @@ export class Connection {
   /** Queues the connection, because this event-loop iteration has no time for its next request. */
   #queue(session: Session): void {
     const isInTransaction = session.status !== 'I' || this.#decoder.lastType === EXECUTE_TYPE;
-    this.#isHandling = session.isQueued = true;
+    session.isQueued = true;
+    this.#setHandling(true);
     this.#host.requests.add(this.#onTurn, isInTransaction, session.hasPriority);
   }
 
@@ -392,8 +400,14 @@ export class Connection {
     this.#resume();
   };
 
+  #setHandling(isHandling: boolean): void {
+    if (this.#budget !== undefined)
+      this.#budget.busyConnections += Number(isHandling) - Number(this.#isHandling);
+    this.#isHandling = isHandling;
+  }
+
   #resume(hasTurn = false): void {
-    this.#isHandling = false;
+    this.#setHandling(false);
     this.#isInputWanted = false;
     if (this.#isClosed) return;
     this.#pump(hasTurn);
@@ -517,6 +531,8 @@ export class Connection {
     }
     this.#host.onOpened();
     this.#session = session;
+    this.#budget = session.openMemory?.().node;
+    if (this.#budget !== undefined) this.#budget.busyConnections += Number(this.#isHandling);
     session.clientWait = () => {
       if (this.#writeTimer !== undefined) return 'ClientWrite';
       return this.#isInputWanted ? 'ClientRead' : undefined;
@@ -629,7 +645,7 @@ export class Connection {
     this.#isClosed = true;
     this.#writeTimer?.cancel();
     this.#lostTimer?.cancel();
-    this.#host.requests.remove(this.#onTurn);
+    if (this.#host.requests.remove(this.#onTurn)) this.#setHandling(false);
     this.#sink.onClose();
     this.#memory?.close();
     if (this.#session === undefined) this.#login.onDisconnected();

@@ -13,20 +13,29 @@
  * cause a deadlock. It has at most one entry for each SQL connection or call of etcd's API.
  *
  * Superusers have such a lane of their own, which gets every other turn. An operator can thus reach an overloaded node.
+ *
+ * While the heap is full and may not be collected yet, no request starts. Its limit is higher for superusers.
  */
 import type { Env } from '../../../base/env/env.ts';
+import { isHeapExhausted } from '../../../base/heap-gauge.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 const BUDGET_MIN_MS = 0.5;
 /** With a longer budget, peers would wait longer for this node's acknowledgments, clock and sequences. */
 const BUDGET_MAX_MS = 2;
+/** Reading the size of the heap costs too much to do it for every request. */
+const HEAP_CHECK_EVERY_MS = 1;
+const HEAP_POLL_MS = 5;
 /** This many requests of open transactions may start in a row while another request waits. */
 const OVERTAKES_MAX = threshold('request-queue.OVERTAKES_MAX', 8, 1);
 
 type QueueEnv = Pick<Env, 'counters'> & {
   readonly clock: Pick<Env['clock'], 'monotonicMs'>;
-  readonly scheduler: Pick<Env['scheduler'], 'defer' | 'deferLast' | 'runQueue' | 'isPunctual'>;
+  readonly scheduler: Pick<
+    Env['scheduler'],
+    'after' | 'defer' | 'deferLast' | 'runQueue' | 'isPunctual'
+  >;
 };
 
 class Lane {
@@ -67,6 +76,8 @@ export class RequestQueue {
   #budgetMs = BUDGET_MIN_MS;
   /** The monotonic time at which this iteration's budget is spent. Undefined before its first request. */
   #budgetEndMs: number | undefined;
+  #isHeapFull = false;
+  #heapCheckMs = 0;
 
   constructor(env: QueueEnv) {
     this.#env = env;
@@ -75,12 +86,19 @@ export class RequestQueue {
   /** Returns whether a request may start now. If not, the caller must `add` it. */
   admits(): boolean {
     this.#env.scheduler.runQueue?.noteShortRequest();
-    return this.#env.scheduler.isPunctual === true || (this.#size === 0 && this.#hasBudget());
+    return (
+      this.#env.scheduler.isPunctual === true ||
+      (this.#size === 0 && this.#hasBudget() && !this.#isHeapFull)
+    );
   }
 
   /** Call this for a superuser's request that is not admitted. One in each iteration need not wait for its end. */
   mayPass(): boolean {
-    const mayPass = !this.#hasPassed && this.#superusers.isEmpty && !this.#ordinary.isEmpty;
+    const mayPass =
+      !this.#hasPassed &&
+      this.#superusers.isEmpty &&
+      !this.#ordinary.isEmpty &&
+      this.#hasRoomForSuperuser();
     this.#hasPassed ||= mayPass;
     return mayPass;
   }
@@ -118,24 +136,41 @@ export class RequestQueue {
       this.#budgetEndMs = nowMs + this.#budgetMs;
       this.#env.scheduler.deferLast(this.#endIteration);
     }
+    if (nowMs >= this.#heapCheckMs) {
+      this.#heapCheckMs = nowMs + HEAP_CHECK_EVERY_MS;
+      this.#isHeapFull = isHeapExhausted() === undefined;
+    }
     return nowMs < this.#budgetEndMs;
+  }
+
+  #hasRoomForSuperuser(): boolean {
+    return !this.#isHeapFull || isHeapExhausted(true) !== undefined;
   }
 
   readonly #endIteration = (): void => {
     this.#budgetEndMs = undefined;
     this.#hasPassed = false;
     this.#budgetMs = this.#size > 0 ? Math.min(2 * this.#budgetMs, BUDGET_MAX_MS) : BUDGET_MIN_MS;
+    if (this.#size === 0) return;
+    if (this.#isHeapFull) this.#env.scheduler.after(HEAP_POLL_MS, this.#startWaiting);
     // A deferred task runs after the next iteration's timers and input, and before its output is sent.
-    if (this.#size > 0) this.#env.scheduler.defer(this.#startWaiting);
+    else this.#env.scheduler.defer(this.#startWaiting);
   };
 
   readonly #startWaiting = (): void => {
     while (this.#size > 0 && this.#hasBudget()) {
-      const start = this.#isSuperuserNext
-        ? (this.#superusers.choose() ?? this.#ordinary.choose())
-        : (this.#ordinary.choose() ?? this.#superusers.choose());
-      this.#isSuperuserNext = !this.#isSuperuserNext;
-      if (start !== undefined && this.remove(start)) start();
+      const start = this.#choose();
+      if (start === undefined) return;
+      if (this.remove(start)) start();
     }
   };
+
+  #choose(): (() => void) | undefined {
+    if (this.#isHeapFull)
+      return this.#hasRoomForSuperuser() ? this.#superusers.choose() : undefined;
+    this.#isSuperuserNext = !this.#isSuperuserNext;
+    return this.#isSuperuserNext
+      ? (this.#ordinary.choose() ?? this.#superusers.choose())
+      : (this.#superusers.choose() ?? this.#ordinary.choose());
+  }
 }

@@ -7,6 +7,7 @@
  */
 import type { KeyChange, PackedRows } from '../../../base/packed-rows.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Slots } from '../../../base/slots.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter, pointSpan, spansOverlap } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -29,6 +30,8 @@ export interface BulkLayers {
   readonly tables: readonly Memtable[];
   readonly engine: ExtentEngine;
   readonly pageRows: number;
+  /** Reading a stretch takes a slot, like a long read of heads. */
+  readonly slots: Slots;
 }
 
 /** A span of bulk-loaded rows that were all written by one commit. */
@@ -76,7 +79,7 @@ export function bulkStartAt({ tables, engine }: BulkLayers, key: Key): Key | und
  * than `ts`, or too many of its keys have other versions.
  */
 export async function readStretch(
-  { tables, engine, pageRows }: BulkLayers,
+  { tables, engine, pageRows, slots }: BulkLayers,
   stretch: BulkStretch,
   ts: Timestamp,
 ): Promise<BulkRead | undefined> {
@@ -97,7 +100,7 @@ export async function readStretch(
     }
   }
   const snapshot = engine.loose.snapshot();
-  try {
+  const read = async (): Promise<BulkRead | undefined> => {
     const { start, end } = headSpan(stretch);
     const loose = await readEntries(
       engine.loose.iterate(start, end, { snapshot, limit: limit + 1 }),
@@ -107,6 +110,9 @@ export async function readStretch(
     const pages = await stretch.read(snapshot);
     const overlays = later.map(({ writes, from, to }) => writes.slice(from, to));
     return { pages, overlays, otherKeys: [...others].sort() };
+  };
+  try {
+    return await slots.run(read);
   } finally {
     await snapshot.close();
   }

@@ -19,6 +19,7 @@
  * Memtable cursors are never kept across an await, so every merge seeks again.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Slots } from '../../../base/slots.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -58,6 +59,8 @@ export const LIMIT_BYTES_DEFAULT = threshold('mvcc-scan.LIMIT_BYTES_DEFAULT', 1 
  */
 const HEADS_MIN = threshold('mvcc-scan.HEADS_MIN', 16, 1);
 const HEADS_MAX = threshold('mvcc-scan.HEADS_MAX', 512, 2);
+/** If no slot is free, a scan makes this many reads of `HEADS_MIN` first, so that a short one does not wait. */
+const SHORT_READS = 2;
 /** Maximum number of concurrent history lookups. */
 const LOOKUPS_MAX = threshold('mvcc-scan.LOOKUPS_MAX', 32, 1);
 /** After this many new rows inside dead spans, a scan tries a cursor, which is faster if no tombstones separate them. */
@@ -66,6 +69,8 @@ const LONE_ROWS_MAX = threshold('mvcc-scan.LONE_ROWS_MAX', 64, 1);
 interface HeadSource {
   readonly engine: Engine;
   readonly heads: HeadCache;
+  /** A long read takes a slot, because no statement is charged for its rows until it ends. */
+  readonly slots: Slots;
 }
 
 /** The state of the store at the time of the call. */
@@ -120,7 +125,7 @@ function continueScan(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccSc
 
 /** Continues where the cache ends, until the batch is complete or skips past the entries that were read. */
 async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
-  const { engine, heads: cache } = source;
+  const { engine, heads: cache, slots } = source;
   const { isReverse, position, span } = batch;
   const { start, end } = headSpan(
     isReverse ? { start: span.start, end: position } : { start: position, end: span.end },
@@ -135,15 +140,15 @@ async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
    * The heads read so far, for the cache. This becomes undefined once there are too many, so that large scans are not
    * cached.
    */
-  let seen: readonly Head[] | undefined = [];
+  let seen = [] as readonly Head[] | undefined;
   /** The key up to which the engine has been read. */
   let until = position;
   /** A reverse scan's position is not among its keys, so it reports the first key that it finds. */
   let firstKey = isReverse ? undefined : position;
   batch.dead.endAt(position);
-  try {
-    while (!batch.isEnded && batch.position === until) {
-      const heads = (await cursor.nextBatch(count)).map(headOf);
+  const read = async (reads: number, countMax: number): Promise<void> => {
+    for (let left = reads; left > 0 && !batch.isEnded && batch.position === until; left--) {
+      const heads = (await cursor.nextBatch(Math.min(count, countMax))).map(headOf);
       const last = heads[heads.length - 1]?.key;
       const from = until;
       firstKey ??= heads[0]?.key;
@@ -158,6 +163,10 @@ async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
       batch.dead.endAt(batch.position);
       count = HEADS_MAX.value;
     }
+  };
+  try {
+    if (!slots.hasFree) await read(SHORT_READS, HEADS_MIN.value);
+    if (!batch.isEnded && batch.position === until) await slots.run(() => read(Infinity, Infinity));
   } finally {
     await cursor.close();
   }

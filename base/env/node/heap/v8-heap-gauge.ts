@@ -30,14 +30,12 @@ const KEPT_FRACTIONS = [2 / 3, 0];
 /** The size of the caches is an estimate. They are evicted only if this many times their size would be enough. */
 const CACHE_FACTOR = 3;
 
-/** Live data should stay below this fraction, so that garbage seldom forces a collection. */
-const WANTED_MAX = 0.64;
 /** With the burst, forced collections take less than a tenth of any minute. */
 const COLLECTING_SHARE = 1 / 15;
 const BURST_MS = 1000;
 /** The rest of the burst is kept for allocations that would not fit otherwise. */
 const EARLY_BURST_MS = BURST_MS / 3;
-/** Without a collection, an allocation is granted up to this fraction. It fits then even if nothing is garbage. */
+/** Without a collection, allocations and urgent work may go up to this fraction, even if nothing is garbage. */
 const UNMEASURED_MAX = 0.95;
 
 export interface HeapLimits {
@@ -47,23 +45,19 @@ export interface HeapLimits {
   readonly totalBytes: number;
 }
 
-export interface HeapUsers {
-  readonly caches: CacheMemory;
-  /** Called after each forced collection with the room below `WANTED_MAX`, which can be negative. */
-  noteRoom(bytes: number): void;
-}
-
 export class V8HeapGauge implements HeapGauge {
   readonly #limits: HeapLimits;
-  readonly #users: HeapUsers | undefined;
+  readonly #caches: CacheMemory | undefined;
   readonly #collector: () => void;
   #exhaustedUntilMs = 0;
   #tightUntilMs = 0;
   /** When the forced collections so far will have taken only their share of the time. */
   #repaidAtMs = 0;
+  /** A collection is followed by a rest of the same length, so that a burst of them is not one long stall. */
+  #restsUntilMs = 0;
 
-  constructor(limits: HeapLimits, users?: HeapUsers, collect = collectAll) {
-    this.#users = users;
+  constructor(limits: HeapLimits, caches?: CacheMemory, collect = collectAll) {
+    this.#caches = caches;
     this.#limits = limits;
     this.#collector = collect;
   }
@@ -74,15 +68,16 @@ export class V8HeapGauge implements HeapGauge {
 
   hasRoomFor(bytes: number, isOptional = false): boolean {
     if (bytes > this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove) return false;
-    const fits = this.#fits(bytes, FOR_ALLOCATIONS, EARLY_BURST_MS);
+    const fits = this.#fits(bytes, FOR_ALLOCATIONS, this.#mayCollect(EARLY_BURST_MS));
     if (fits !== undefined) return fits;
     if (this.#fractionWith(bytes) <= UNMEASURED_MAX) return true;
-    return !isOptional && this.#fits(bytes, FOR_ALLOCATIONS, BURST_MS) === true;
+    return !isOptional && this.#fits(bytes, FOR_ALLOCATIONS, this.#hasTime(BURST_MS)) === true;
   }
 
-  isExhausted(): boolean | undefined {
+  isExhausted(isUrgent = false): boolean | undefined {
+    if (isUrgent && this.#fractionWith(0) <= UNMEASURED_MAX) return false;
     if (performance.now() < this.#exhaustedUntilMs) return true;
-    const fits = this.#fits(0, FOR_RUNNING, BURST_MS);
+    const fits = this.#fits(0, FOR_RUNNING, this.#mayCollect(BURST_MS));
     if (fits === false) this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
     return fits === undefined ? undefined : !fits;
   }
@@ -100,14 +95,14 @@ export class V8HeapGauge implements HeapGauge {
   #fits(
     bytes: number,
     { collectAbove, refuseAbove }: Thresholds,
-    burstMs: number,
+    mayCollect: boolean,
   ): boolean | undefined {
     if (this.#fractionWith(bytes) <= collectAbove) return true;
-    if (!this.#mayCollect(burstMs)) return undefined;
+    if (!mayCollect) return undefined;
     this.#collect();
     for (const fraction of KEPT_FRACTIONS) {
       if (this.#fractionWith(bytes) <= refuseAbove) return true;
-      const caches = this.#users?.caches;
+      const caches = this.#caches;
       if (
         caches === undefined ||
         this.#fractionWith(bytes - CACHE_FACTOR * caches.bytes) > refuseAbove
@@ -120,6 +115,10 @@ export class V8HeapGauge implements HeapGauge {
   }
 
   #mayCollect(burstMs: number): boolean {
+    return performance.now() >= this.#restsUntilMs && this.#hasTime(burstMs);
+  }
+
+  #hasTime(burstMs: number): boolean {
     return (this.#repaidAtMs - performance.now()) * COLLECTING_SHARE < burstMs;
   }
 
@@ -128,11 +127,7 @@ export class V8HeapGauge implements HeapGauge {
     this.#collector();
     const spentMs = performance.now() - startMs;
     this.#repaidAtMs = Math.max(this.#repaidAtMs, startMs) + spentMs / COLLECTING_SHARE;
-    const { used_heap_size: used, external_memory: external } = v8.getHeapStatistics();
-    const { heapBytes, totalBytes } = this.#limits;
-    this.#users?.noteRoom(
-      Math.min(heapBytes * WANTED_MAX, totalBytes * WANTED_MAX - external) - used,
-    );
+    this.#restsUntilMs = startMs + 2 * spentMs;
   }
 
   #fractionWith(bytes: number): number {

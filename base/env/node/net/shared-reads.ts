@@ -11,6 +11,8 @@ import net from 'node:net';
 
 const READ_BYTES = 64 * 1024;
 const shared = Buffer.allocUnsafeSlow(READ_BYTES);
+/** A burst of input begins with a short read. A receiver that has no room can then leave the rest in the kernel. */
+const sharedStart = shared.subarray(0, READ_BYTES / 4);
 
 interface Inner {
   _handle: object | null;
@@ -47,14 +49,16 @@ export function socketOn(
   handle: unknown,
   stream: { readonly highWaterMark: number; readonly allowHalfOpen: boolean },
 ): net.Socket {
+  let isInBurst = false;
   const options = {
     ...stream,
     // The declared type names only the documented kind of handle.
     handle: handle as net.BoundSocket,
     onread: {
-      buffer: shared,
+      buffer: (): Buffer => (isInBurst ? shared : sharedStart),
       callback: (length: number, buffer: Uint8Array): boolean => {
         socket.emit('data', Buffer.from(buffer.subarray(0, length)));
+        isInBurst = length === buffer.length;
         return true;
       },
     },

@@ -63,6 +63,7 @@ import type { NodeConfig } from '../../node/config.ts';
 import { listenAddressesOf } from '../../node/listen-addresses.ts';
 import { membersOf } from '../../node/members.ts';
 import {
+  bufferPoolBytesOf,
   formatSize,
   heapBytesOf,
   heapFlags,
@@ -97,7 +98,8 @@ import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
 import { SHORTAGE_WAITS, isShortage } from '../../../../base/env/node/shortage.ts';
 import { descriptors } from '../../../../base/env/node/descriptors.ts';
 import { PROCESS_CACHES } from '../../../../base/cache/process-cache.ts';
-import { watchHeap } from './watch-heap.ts';
+import { V8HeapGauge } from '../../../../base/env/node/heap/v8-heap-gauge.ts';
+import { installHeapGauge } from '../../../../base/heap-gauge.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
 const DRAIN_MAX_MS = 7000;
@@ -349,7 +351,8 @@ async function openNode(
   const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
   memory.caches.include(PROCESS_CACHES);
   const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
-  watchHeap(heapLimitsOf(budgetBytes, heapLimitBytes()), memory, env.scheduler);
+  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes()), memory.caches));
+  Buffer.poolSize = bufferPoolBytesOf(budgetBytes);
   // The default of a demo is not saved, so that its directory can be moved or copied.
   const demoBackupDir = faulty === undefined ? undefined : path.join(dir, '..', 'backups');
   const { backupDir = demoBackupDir } = config.settings;

@@ -9,7 +9,7 @@ import { threshold } from '../../../../base/thresholds.ts';
 import type { BufferMemory } from '../../../../sql/session/session-api.ts';
 
 /** A longer message is charged only this much, and so runs alone. The heap gauge guards its real size. */
-const UPLOADS_FRACTION = 1 / 4;
+const UPLOADS_FRACTION = 1 / 6;
 /** A message of at most this size does not queue while the budget has room, and does not count toward the share. */
 const SHORT_BYTES = threshold('upload-queue.SHORT_BYTES', 1 << 20, 64);
 /** A message that has waited for this long is refused. */

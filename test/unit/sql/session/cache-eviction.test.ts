@@ -59,10 +59,7 @@ it('evicts caches before it reports a full heap', () => {
     ...real,
     used_heap_size: 40 * MIB + caches.bytes,
   }));
-  const gauge = new V8HeapGauge(
-    { heapBytes: 100 * MIB, totalBytes: Infinity },
-    { caches, noteRoom: () => undefined },
-  );
+  const gauge = new V8HeapGauge({ heapBytes: 100 * MIB, totalBytes: Infinity }, caches);
   expect(gauge.hasRoomFor(MIB)).toBe(true);
   expect(caches.bytes).toBe(0);
 });
