@@ -4,6 +4,7 @@
  */
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
 import type { Key } from '../../base/span.ts';
 import { tablePrefix } from '../../base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
@@ -147,4 +148,17 @@ it('a follower that cannot apply entries falls behind instead of keeping them in
   resume();
   await world.run(10_000);
   for (let i = 0; i < count; i++) expect(mvcc.newest(keyIn(0, i))).toBeDefined();
+});
+
+it('refuses a large write for which its session has no memory, and accepts a small one', async () => {
+  const world = new SimWorld(13);
+  const cluster = new EmbeddedCluster(world, { size: 1 });
+  await cluster.start();
+  const { signal } = new AbortController();
+  cancellationOf(signal).memory = { coverRead: () => true, coverWrite: () => false };
+  const txn = must(cluster.kv(1)).begin({ txnMaxBytes: 1 << 30, signal });
+  await txn.put(keyIn(0), VALUE, undefined);
+  expect(() => txn.put(keyIn(1), Buffer.alloc(3 << 20), undefined)).toThrow(
+    expect.objectContaining({ code: 'out_of_memory' }),
+  );
 });

@@ -29,6 +29,8 @@ import { FetchedMemory } from '../fetched-memory.ts';
 
 /** The buffer of the input grows by doubling. */
 const INPUT_COPIES = 2;
+/** A long COPY keeps this much beside its rows: the last chunk, the buffer of lines, and the pages of its writes. */
+const BUFFER_BYTES = 384 << 10;
 
 export interface CopyTarget {
   readonly writer: RowWriter;
@@ -77,15 +79,15 @@ export function* copyFrom(
   const yielder = new Yielder(ports, ROWS_PER_WRITE);
   const meter = new BatchMeter(ports, WRITE_BATCH);
   const inserter = new Inserter(target, input, yielder, meter);
-  const unparsed = ports.memory && new FetchedMemory(ports.memory);
+  const buffers = ports.memory && new FetchedMemory(ports.memory);
   try {
     for (;;) {
       const chunk = yield* nextChunk(chunks, input);
       if (chunk.done === true) input.finish();
       else {
         target.counts.bytes += chunk.value.length;
-        // The connection has charged this chunk.
-        unparsed?.cover(inserter.unparsedBytes * INPUT_COPIES, 'unfinished row of COPY');
+        const bufferBytes = Math.min(target.counts.bytes * INPUT_COPIES, BUFFER_BYTES);
+        buffers?.cover(bufferBytes + inserter.unparsedBytes * INPUT_COPIES, 'input of COPY');
         inserter.unparsedBytes += chunk.value.length;
         input.push(chunk.value);
       }

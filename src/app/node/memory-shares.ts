@@ -205,10 +205,10 @@ export function heapFlags(budgetBytes: number | undefined): readonly string[] {
 
 /**
  * Returns environment variables for a node's process. By default glibc keeps freed buffers of up to 32 MiB for reuse,
- * which a small budget cannot afford.
+ * in a separate arena for each thread, which a small budget cannot afford.
  */
 export function allocatorSettings(budgetBytes: number | undefined): Record<string, string> {
-  return isSmall(budgetBytes) ? { MALLOC_MMAP_THRESHOLD_: String(MIB / 4) } : {};
+  return isSmall(budgetBytes) ? { MALLOC_MMAP_THRESHOLD_: '60000', MALLOC_ARENA_MAX: '2' } : {};
 }
 
 /**

@@ -3,6 +3,7 @@ import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
 import { expect, it, vi } from 'vitest';
 import { V8HeapGauge } from '../../../base/env/node/heap/v8-heap-gauge.ts';
+import { NodeMemory } from '../../../sql/exec/node-memory.ts';
 
 function heapOf(live: number) {
   const heap = { live, garbage: 0, nowMs: 0, collectingMs: 0 };
@@ -12,12 +13,17 @@ function heapOf(live: number) {
     ...real,
     used_heap_size: heap.live + heap.garbage,
   }));
-  const gauge = new V8HeapGauge({ heapBytes: 100, totalBytes: Infinity }, undefined, () => {
+  const crowding: string[] = [];
+  const users = {
+    caches: new NodeMemory().caches,
+    onCrowding: (isCrowded: boolean) => void crowding.push(`${isCrowded} at ${heap.nowMs}`),
+  };
+  const gauge = new V8HeapGauge({ heapBytes: 100, totalBytes: Infinity }, users, () => {
     heap.garbage = 0;
     heap.nowMs += 200;
     heap.collectingMs += 200;
   });
-  return { heap, gauge };
+  return { heap, gauge, crowding };
 }
 
 it('spends at most a tenth of a minute on collections, however often it refuses', () => {
@@ -33,10 +39,42 @@ it('spends at most a tenth of a minute on collections, however often it refuses'
 
 it('aborts no statement for garbage that it may not collect yet', () => {
   const { heap, gauge } = heapOf(70);
-  while (heap.collectingMs < 1200) expect(gauge.hasRoomFor(30)).toBe(false);
+  for (; heap.collectingMs < 1200; heap.nowMs += 10) expect(gauge.hasRoomFor(30)).toBe(false);
   Object.assign(heap, { live: 20, garbage: 70 });
+  heap.nowMs += 1000;
   expect(gauge.isExhausted()).toBeUndefined();
-  heap.nowMs += 3000;
+  heap.nowMs += 9000;
   expect(gauge.isExhausted()).toBe(false);
   expect(gauge.hasRoomFor(50)).toBe(true);
+});
+
+it('lets urgent work run on a heap on which other work waits', () => {
+  const { heap, gauge } = heapOf(70);
+  gauge.hasRoomFor(30);
+  heap.garbage = 20;
+  expect([gauge.isExhausted(), gauge.isExhausted(true)]).toEqual([undefined, false]);
+  heap.garbage = 25;
+  expect(gauge.isExhausted(true)).toBeUndefined();
+});
+
+it('rests after a long collection, and keeps time for a heap that overflows', () => {
+  const { heap, gauge } = heapOf(70);
+  const fill = (garbage: number) => {
+    heap.garbage = garbage;
+    heap.nowMs += 1;
+    return gauge.isExhausted();
+  };
+  expect([fill(20), fill(20), fill(20)]).toEqual([false, false, undefined]);
+  do heap.nowMs += 400;
+  while (fill(20) === false);
+  expect(fill(25)).toBe(false);
+});
+
+it('reports a crowded heap until it has had room for a while', () => {
+  const { heap, gauge, crowding } = heapOf(50);
+  for (const garbage of [0, 25, 0, 0, 0]) {
+    Object.assign(heap, { garbage, nowMs: heap.nowMs + 6000 });
+    gauge.isExhausted();
+  }
+  expect(crowding).toEqual(['true at 12000', 'false at 30000']);
 });

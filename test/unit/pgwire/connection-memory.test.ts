@@ -63,6 +63,21 @@ describe('a server with a budget of 16 MiB', () => {
     expect(memory.heldBytes).toBe(0);
   });
 
+  it('counts a connection as busy only while its request waits', async () => {
+    const [holder, served, gone] = [await connect(), await connect(), await connect()];
+    const untilBusy = (count: number): Promise<void> =>
+      vi.waitFor(() => expect(memory.busyConnections).toBe(count), 10_000);
+    holder.send(serialize.query('CREATE TABLE t (v text)'));
+    await holder.until('Z');
+    await untilBusy(0);
+    for (const client of [served, gone]) client.send(serialize.query('COPY t FROM STDIN'));
+    await untilBusy(2);
+    served.send(serialize.copyDone());
+    await untilBusy(1);
+    gone.destroy();
+    await untilBusy(0);
+  });
+
   it('charges the unfinished row of a COPY', async () => {
     const client = await connect();
     client.send(serialize.query('CREATE TABLE t (v text); COPY t FROM STDIN'));
@@ -135,7 +150,7 @@ describe('a server with a budget of 16 MiB', () => {
 describe('the queue of uploads', () => {
   function setUp() {
     const time = new VirtualTime();
-    const node = new NodeMemory(16 * MIB);
+    const node = new NodeMemory(18 * MIB);
     const queue = new UploadQueue({ clock: { monotonicMs: () => time.nowMs }, scheduler: time });
     const events: string[] = [];
     const enter = (name: string, mib: number, missingBytes = () => 0): Upload => {

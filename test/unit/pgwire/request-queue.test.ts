@@ -1,6 +1,7 @@
 /** Tests how many client requests start in each event-loop iteration, and in which order. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { Counters } from '../../../base/counters.ts';
+import { installHeapGauge } from '../../../base/heap-gauge.ts';
 import { RequestQueue } from '../../../src/app/pgwire/request-queue.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 
@@ -58,4 +59,31 @@ it('prefers open transactions, but gives other requests every ninth turn', async
 
 it('lets one superuser pass, and gives the others every other turn', async () => {
   expect((await started('abcdEFg0123')).join('')).toBe('ab01E2F3cdg');
+});
+
+it('starts only the requests of superusers while the heap waits for a collection', async () => {
+  let [nowMs, isFull, order] = [0, true, ''];
+  installHeapGauge({
+    hasRoomFor: () => true,
+    isExhausted: (isUrgent) => (isFull && isUrgent !== true ? undefined : false),
+  });
+  onTestFinished(() => installHeapGauge(undefined));
+  const scheduler = new ManualScheduler('manual');
+  const after = (_: number, fn: () => void) => (scheduler.defer(fn), { cancel: () => undefined });
+  const queue = new RequestQueue({
+    clock: { monotonicMs: () => nowMs },
+    scheduler: Object.assign(scheduler, { after }),
+    counters: new Counters(),
+  });
+  const wait = async (): Promise<string> => {
+    for (let i = 0; i < 6; i++, nowMs += 5) await scheduler.runIteration();
+    return order;
+  };
+  for (const name of 'a1b') {
+    expect(queue.admits()).toBe(false);
+    queue.add(() => (order += name), false, name === '1');
+  }
+  expect(await wait()).toBe('1');
+  isFull = false;
+  expect(await wait()).toBe('1ab');
 });

@@ -9,8 +9,10 @@
 import v8 from 'node:v8';
 
 const GROWING_PERCENT = 200;
+/** V8's own collections mark concurrently, and block for a tenth of the time of a forced one. */
+const CROWDED_PERCENT = 10;
 
-/** Makes V8 collect the old space only when it has grown to three times the live size, for the rest of the process. */
-export function letHeapGrow(): void {
-  v8.setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`);
+/** Makes V8 collect the old space when it has grown to three times the live size, or much sooner if it `isCrowded`. */
+export function letHeapGrow(isCrowded = false): void {
+  v8.setFlagsFromString(`--heap-growing-percent=${isCrowded ? CROWDED_PERCENT : GROWING_PERCENT}`);
 }

@@ -32,11 +32,14 @@ const CACHE_FACTOR = 3;
 
 /** With the burst, forced collections take less than a tenth of any minute. */
 const COLLECTING_SHARE = 1 / 15;
-const BURST_MS = 1000;
-/** The rest of the burst is kept for allocations that would not fit otherwise. */
-const EARLY_BURST_MS = BURST_MS / 3;
+/** How far collections may run ahead of that share. Each purpose leaves some time for the more pressing ones. */
+const BURST_MS = { early: 300, running: 650, lastResort: 1000, overflow: 1500 };
+/** Each collection is owed a rest of its own length. None begins while this much is owed, so that clients are served. */
+const REST_MS_MAX = 200;
+/** The heap counts as crowded for this long after it was above `FOR_SPILLABLE`. */
+const CROWDED_MS = 15_000;
 /** Without a collection, allocations and urgent work may go up to this fraction, even if nothing is garbage. */
-const UNMEASURED_MAX = 0.95;
+const UNMEASURED_MAX = 0.93;
 
 export interface HeapLimits {
   /** The limit for V8's old space. */
@@ -45,19 +48,26 @@ export interface HeapLimits {
   readonly totalBytes: number;
 }
 
+export interface HeapUsers {
+  readonly caches: CacheMemory;
+  /** Called when the heap becomes crowded, and when it has room again. */
+  onCrowding(isCrowded: boolean): void;
+}
+
 export class V8HeapGauge implements HeapGauge {
   readonly #limits: HeapLimits;
-  readonly #caches: CacheMemory | undefined;
+  readonly #users: HeapUsers | undefined;
   readonly #collector: () => void;
   #exhaustedUntilMs = 0;
   #tightUntilMs = 0;
   /** When the forced collections so far will have taken only their share of the time. */
   #repaidAtMs = 0;
-  /** A collection is followed by a rest of the same length, so that a burst of them is not one long stall. */
-  #restsUntilMs = 0;
+  #restedAtMs = 0;
+  #isCrowded = false;
+  #crowdedUntilMs = 0;
 
-  constructor(limits: HeapLimits, caches?: CacheMemory, collect = collectAll) {
-    this.#caches = caches;
+  constructor(limits: HeapLimits, users?: HeapUsers, collect = collectAll) {
+    this.#users = users;
     this.#limits = limits;
     this.#collector = collect;
   }
@@ -68,23 +78,27 @@ export class V8HeapGauge implements HeapGauge {
 
   hasRoomFor(bytes: number, isOptional = false): boolean {
     if (bytes > this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove) return false;
-    const fits = this.#fits(bytes, FOR_ALLOCATIONS, this.#mayCollect(EARLY_BURST_MS));
+    const fits = this.#fits(bytes, FOR_ALLOCATIONS, BURST_MS.early);
     if (fits !== undefined) return fits;
     if (this.#fractionWith(bytes) <= UNMEASURED_MAX) return true;
-    return !isOptional && this.#fits(bytes, FOR_ALLOCATIONS, this.#hasTime(BURST_MS)) === true;
+    return !isOptional && this.#fits(bytes, FOR_ALLOCATIONS, BURST_MS.lastResort) === true;
   }
 
   isExhausted(isUrgent = false): boolean | undefined {
-    if (isUrgent && this.#fractionWith(0) <= UNMEASURED_MAX) return false;
+    const fraction = this.#fractionWith(0);
+    this.#noteUse(fraction);
+    const isOverflowing = fraction > UNMEASURED_MAX;
+    if (isUrgent && !isOverflowing) return false;
     if (performance.now() < this.#exhaustedUntilMs) return true;
-    const fits = this.#fits(0, FOR_RUNNING, this.#mayCollect(BURST_MS));
+    if (fraction <= FOR_RUNNING.collectAbove) return false;
+    const fits = this.#fits(0, FOR_RUNNING, isOverflowing ? BURST_MS.overflow : BURST_MS.running);
     if (fits === false) this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
     return fits === undefined ? undefined : !fits;
   }
 
   isTight(): boolean {
     if (this.#fractionWith(0) <= FOR_SPILLABLE.collectAbove) return false;
-    if (performance.now() < this.#tightUntilMs || !this.#mayCollect(EARLY_BURST_MS)) return true;
+    if (performance.now() < this.#tightUntilMs || !this.#mayCollect(BURST_MS.early)) return true;
     this.#collect();
     if (this.#fractionWith(0) <= FOR_SPILLABLE.refuseAbove) return false;
     this.#tightUntilMs = performance.now() + TIGHT_MS;
@@ -95,14 +109,14 @@ export class V8HeapGauge implements HeapGauge {
   #fits(
     bytes: number,
     { collectAbove, refuseAbove }: Thresholds,
-    mayCollect: boolean,
+    burstMs: number,
   ): boolean | undefined {
     if (this.#fractionWith(bytes) <= collectAbove) return true;
-    if (!mayCollect) return undefined;
+    if (!this.#mayCollect(burstMs)) return undefined;
     this.#collect();
     for (const fraction of KEPT_FRACTIONS) {
       if (this.#fractionWith(bytes) <= refuseAbove) return true;
-      const caches = this.#caches;
+      const caches = this.#users?.caches;
       if (
         caches === undefined ||
         this.#fractionWith(bytes - CACHE_FACTOR * caches.bytes) > refuseAbove
@@ -114,12 +128,20 @@ export class V8HeapGauge implements HeapGauge {
     return this.#fractionWith(bytes) <= refuseAbove;
   }
 
-  #mayCollect(burstMs: number): boolean {
-    return performance.now() >= this.#restsUntilMs && this.#hasTime(burstMs);
+  #noteUse(fraction: number): void {
+    const nowMs = performance.now();
+    if (fraction > FOR_SPILLABLE.collectAbove) this.#crowdedUntilMs = nowMs + CROWDED_MS;
+    if (this.#isCrowded === nowMs < this.#crowdedUntilMs) return;
+    this.#isCrowded = !this.#isCrowded;
+    this.#users?.onCrowding(this.#isCrowded);
   }
 
-  #hasTime(burstMs: number): boolean {
-    return (this.#repaidAtMs - performance.now()) * COLLECTING_SHARE < burstMs;
+  #mayCollect(burstMs: number): boolean {
+    const nowMs = performance.now();
+    return (
+      this.#restedAtMs - nowMs < REST_MS_MAX &&
+      (this.#repaidAtMs - nowMs) * COLLECTING_SHARE < burstMs
+    );
   }
 
   #collect(): void {
@@ -127,7 +149,7 @@ export class V8HeapGauge implements HeapGauge {
     this.#collector();
     const spentMs = performance.now() - startMs;
     this.#repaidAtMs = Math.max(this.#repaidAtMs, startMs) + spentMs / COLLECTING_SHARE;
-    this.#restsUntilMs = startMs + 2 * spentMs;
+    this.#restedAtMs = Math.max(this.#restedAtMs, startMs) + 2 * spentMs;
   }
 
   #fractionWith(bytes: number): number {

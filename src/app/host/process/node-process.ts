@@ -351,7 +351,8 @@ async function openNode(
   const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
   memory.caches.include(PROCESS_CACHES);
   const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
-  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes()), memory.caches));
+  const heapUsers = { caches: memory.caches, onCrowding: letHeapGrow };
+  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes()), heapUsers));
   Buffer.poolSize = bufferPoolBytesOf(budgetBytes);
   // The default of a demo is not saved, so that its directory can be moved or copied.
   const demoBackupDir = faulty === undefined ? undefined : path.join(dir, '..', 'backups');

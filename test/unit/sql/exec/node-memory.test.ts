@@ -112,17 +112,10 @@ it('reports when statements start and stop holding many rows in memory', async (
   expect(reported).toEqual([true, false]);
 });
 
-it('shrinks for a full heap by at most what its sessions can hold without a charge', async () => {
+it('charges busy connections a fixed amount, and keeps a third for other work', () => {
   const memory = new NodeMemory(30 * MIB);
-  const open = nodeWith(memory);
-  const sessions = await Promise.all(Array.from({ length: 8 }, () => open()));
-  memory.limitGrowth(-100 * MIB);
-  expect(memory.freeBytes + memory.usageBytes).toBe(29 * MIB);
-  memory.sessionCount += 1000;
-  memory.limitGrowth(-100 * MIB);
-  expect(memory.take(11 * MIB)).toBe(false);
-  memory.limitGrowth(Infinity);
-  expect(memory.take(29 * MIB)).toBe(true);
-  for (const session of sessions) session.close();
-  expect(memory.sessionCount).toBe(1000);
+  memory.busyConnections = 32;
+  expect(memory.freeBytes).toBe(27 * MIB);
+  memory.busyConnections = 1000;
+  expect([memory.take(11 * MIB), memory.take(10 * MIB)]).toEqual([false, true]);
 });

@@ -59,7 +59,10 @@ it('evicts caches before it reports a full heap', () => {
     ...real,
     used_heap_size: 40 * MIB + caches.bytes,
   }));
-  const gauge = new V8HeapGauge({ heapBytes: 100 * MIB, totalBytes: Infinity }, caches);
+  const gauge = new V8HeapGauge(
+    { heapBytes: 100 * MIB, totalBytes: Infinity },
+    { caches, onCrowding: () => undefined },
+  );
   expect(gauge.hasRoomFor(MIB)).toBe(true);
   expect(caches.bytes).toBe(0);
 });

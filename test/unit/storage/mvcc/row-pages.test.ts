@@ -6,6 +6,7 @@ import { type Key, type Span, prefixSpan } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { ExtentEngine } from '../../../../storage/mvcc/extents/extent-engine.ts';
+import { Slots } from '../../../../base/slots.ts';
 import { bulkSizes } from '../../../../base/bulk-sizes.ts';
 import type { MvccScanResult } from '../../../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
@@ -103,6 +104,7 @@ describe('row pages', () => {
         extentBytesMin: bulkSizes.extentBytesMin.usual,
       }),
       pageRows: 10,
+      slots: new Slots(1),
     };
     const row = { key: key(1), value: Buffer.from('old') };
     const read = async (replace: boolean): Promise<number> => {
