@@ -21,12 +21,7 @@ import type { Counters } from '../../../base/counters.ts';
 import type { Logger, Timer } from '../../../base/env/env.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type {
-  BufferMemory,
-  ClientTimeouts,
-  Session,
-  SessionFactory,
-} from '../../../sql/session/session-api.ts';
+import type { ClientTimeouts, Session, SessionFactory } from '../../../sql/session/session-api.ts';
 import { UTF8, textEncoding } from '../../../sql/types/text/encoding.ts';
 import type { ErrorFields } from './backend-encoder.ts';
 import { BackendEncoder } from './backend-encoder.ts';
@@ -100,7 +95,7 @@ export class Connection {
   #extended: ExtendedProtocol | undefined;
   #memory: ConnectionMemory | undefined;
   /** The node's SQL budget. After login, it counts this connection while `#isHandling` is true. */
-  #budget: BufferMemory['node'] | undefined;
+  #budget = { busyConnections: 0 };
   /** The session's timeouts that the socket was last given. */
   #timeouts: ClientTimeouts | undefined;
   #isHandling = false;
@@ -346,7 +341,8 @@ export class Connection {
         const handled = this.#handleNext();
         if (handled === false) break;
         if (handled instanceof Promise) {
-          this.#setHandling(true);
+          this.#isHandling = true;
+          this.#budget.busyConnections++;
           void handled.then(this.#onHandled, this.#onFailed);
           return;
         }
@@ -373,7 +369,8 @@ export class Connection {
   #queue(session: Session): void {
     const isInTransaction = session.status !== 'I' || this.#decoder.lastType === EXECUTE_TYPE;
     session.isQueued = true;
-    this.#setHandling(true);
+    this.#isHandling = true;
+    this.#budget.busyConnections++;
     this.#host.requests.add(this.#onTurn, isInTransaction, session.hasPriority);
   }
 
@@ -400,14 +397,9 @@ export class Connection {
     this.#resume();
   };
 
-  #setHandling(isHandling: boolean): void {
-    if (this.#budget !== undefined)
-      this.#budget.busyConnections += Number(isHandling) - Number(this.#isHandling);
-    this.#isHandling = isHandling;
-  }
-
   #resume(hasTurn = false): void {
-    this.#setHandling(false);
+    if (this.#isHandling) this.#budget.busyConnections--;
+    this.#isHandling = false;
     this.#isInputWanted = false;
     if (this.#isClosed) return;
     this.#pump(hasTurn);
@@ -531,8 +523,9 @@ export class Connection {
     }
     this.#host.onOpened();
     this.#session = session;
-    this.#budget = session.openMemory?.().node;
-    if (this.#budget !== undefined) this.#budget.busyConnections += Number(this.#isHandling);
+    const budget = session.openMemory?.().node ?? { busyConnections: 0 };
+    budget.busyConnections += this.#budget.busyConnections;
+    this.#budget = budget;
     session.clientWait = () => {
       if (this.#writeTimer !== undefined) return 'ClientWrite';
       return this.#isInputWanted ? 'ClientRead' : undefined;
@@ -645,7 +638,7 @@ export class Connection {
     this.#isClosed = true;
     this.#writeTimer?.cancel();
     this.#lostTimer?.cancel();
-    if (this.#host.requests.remove(this.#onTurn)) this.#setHandling(false);
+    if (this.#host.requests.remove(this.#onTurn)) this.#budget.busyConnections--;
     this.#sink.onClose();
     this.#memory?.close();
     if (this.#session === undefined) this.#login.onDisconnected();

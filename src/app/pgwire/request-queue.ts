@@ -25,8 +25,7 @@ const BUDGET_MIN_MS = 0.5;
 /** With a longer budget, peers would wait longer for this node's acknowledgments, clock and sequences. */
 const BUDGET_MAX_MS = 2;
 /** Reading the size of the heap costs too much to do it for every request. */
-const HEAP_CHECK_EVERY_MS = 1;
-const HEAP_POLL_MS = 5;
+const HEAP_POLL_MS = 10;
 /** This many requests of open transactions may start in a row while another request waits. */
 const OVERTAKES_MAX = threshold('request-queue.OVERTAKES_MAX', 8, 1);
 
@@ -137,7 +136,7 @@ export class RequestQueue {
       this.#env.scheduler.deferLast(this.#endIteration);
     }
     if (nowMs >= this.#heapCheckMs) {
-      this.#heapCheckMs = nowMs + HEAP_CHECK_EVERY_MS;
+      this.#heapCheckMs = nowMs + HEAP_POLL_MS;
       this.#isHeapFull = isHeapExhausted() === undefined;
     }
     return nowMs < this.#budgetEndMs;

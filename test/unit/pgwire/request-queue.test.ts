@@ -76,7 +76,7 @@ it('starts only the requests of superusers while the heap waits for a collection
     counters: new Counters(),
   });
   const wait = async (): Promise<string> => {
-    for (let i = 0; i < 6; i++, nowMs += 5) await scheduler.runIteration();
+    for (let i = 0; i < 6; i++, nowMs += 10) await scheduler.runIteration();
     return order;
   };
   for (const name of 'a1b') {

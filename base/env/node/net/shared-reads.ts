@@ -11,7 +11,7 @@ import net from 'node:net';
 
 const READ_BYTES = 64 * 1024;
 const shared = Buffer.allocUnsafeSlow(READ_BYTES);
-/** A burst of input begins with a short read. A receiver that has no room can then leave the rest in the kernel. */
+/** A client's burst of input begins with a short read. A receiver that has no room can then leave the rest in the kernel. */
 const sharedStart = shared.subarray(0, READ_BYTES / 4);
 
 interface Inner {
@@ -29,13 +29,17 @@ export const SERVER_OPTIONS = { pauseOnConnect: true } as const;
  * Returns a replacement for `accepted`, which must not be used again. The replacement is already reading, so attach its
  * listeners synchronously. Each chunk is a copy that the receiver owns.
  */
-export function withSharedReads(accepted: net.Socket, highWaterMark: number): net.Socket {
+export function withSharedReads(
+  accepted: net.Socket,
+  highWaterMark: number,
+  isPeer = false,
+): net.Socket {
   const inner = accepted as unknown as Partial<Inner>;
   const { _handle: handle, _server: server } = inner;
   if (typeof handle !== 'object' || handle === null || !(server instanceof net.Server)) {
     return accepted.resume();
   }
-  const socket = socketOn(handle, { highWaterMark, allowHalfOpen: accepted.allowHalfOpen });
+  const socket = socketOn(handle, { highWaterMark, allowHalfOpen: accepted.allowHalfOpen }, isPeer);
   const taken = socket as unknown as Inner;
   if (taken._handle !== handle) return accepted.resume();
   taken._server = server;
@@ -48,6 +52,7 @@ export function withSharedReads(accepted: net.Socket, highWaterMark: number): ne
 export function socketOn(
   handle: unknown,
   stream: { readonly highWaterMark: number; readonly allowHalfOpen: boolean },
+  isPeer = false,
 ): net.Socket {
   let isInBurst = false;
   const options = {
@@ -55,7 +60,7 @@ export function socketOn(
     // The declared type names only the documented kind of handle.
     handle: handle as net.BoundSocket,
     onread: {
-      buffer: (): Buffer => (isInBurst ? shared : sharedStart),
+      buffer: isPeer ? shared : (): Buffer => (isInBurst ? shared : sharedStart),
       callback: (length: number, buffer: Uint8Array): boolean => {
         socket.emit('data', Buffer.from(buffer.subarray(0, length)));
         isInBurst = length === buffer.length;

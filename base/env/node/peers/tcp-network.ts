@@ -228,7 +228,7 @@ export class TcpNetwork implements Network {
     const options = { noDelay: true, highWaterMark: HIGH_WATER_BYTES };
     if (certificates === undefined) {
       return net.createServer({ ...options, ...SERVER_OPTIONS }, (accepted) => {
-        const socket = withSharedReads(accepted, HIGH_WATER_BYTES).pause();
+        const socket = withSharedReads(accepted, HIGH_WATER_BYTES, true).pause();
         this.#onAccepted(socket);
         checkPeerUser(socket, this.#options, (problem) => this.#receive(socket.resume(), problem));
       });

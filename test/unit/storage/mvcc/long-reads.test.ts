@@ -34,13 +34,16 @@ it.each(['heads', 'an extent'])(
     await store.applyStaged([name], 100 as Timestamp, id);
     for (let i = 0; i < 2; i++) await store.checkpoint(() => []);
 
-    const disk = Promise.withResolvers<void>();
+    const disk = Promise.withResolvers();
     let longReads = 0;
     const iterate = engine.iterate.bind(engine);
     engine.iterate = (...range) => {
       const cursor = iterate(...range);
       const nextBatch = async (count: number) => {
-        if (count > 16 && ++longReads > 0) await disk.promise;
+        if (count > 16) {
+          longReads++;
+          await disk.promise;
+        }
         return cursor.nextBatch(count);
       };
       return { nextBatch, close: () => cursor.close() };
@@ -49,7 +52,7 @@ it.each(['heads', 'an extent'])(
     await settle();
     expect(longReads).toBe(4);
     expect((await store.scan({ start: keyAt(5), end: keyAt(8) }, NOW)).rows).toHaveLength(3);
-    disk.resolve();
+    disk.resolve(undefined);
     for (const { packed } of await Promise.all(reads))
       expect(packed.map(({ count }) => count)).toEqual([ROWS]);
   },
