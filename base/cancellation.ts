@@ -13,12 +13,15 @@ export interface CancelListener {
 
 type Listener = CancelListener | (() => void);
 
-/** Charges what the gateway reads and writes for a statement to its session's memory, until that statement ends. */
-export interface GatewayMemory {
+/** Charges work outside a statement's operators to its session's memory, until the client's message ends. */
+export interface MessageMemory {
   /** Returns whether the gateway may hold `bytes` at a time. An optional read is refused sooner. */
   coverRead(bytes: number, isOptional: boolean): boolean;
-  /** Returns whether the gateway may write `bytes` in one piece, which it copies several times. */
-  coverWrite(bytes: number): boolean;
+  /**
+   * Returns whether an operation may need about `bytes` at its peak. The charge is capped, because it is an estimate and
+   * must not fail an operation that runs alone.
+   */
+  coverPeak(bytes: number): boolean;
 }
 
 export class Cancellation {
@@ -30,7 +33,7 @@ export class Cancellation {
   /** Set on a session's token. Every transaction that begins with its signal belongs to this group (TXN-45). */
   declare group: LockGroup | undefined;
   /** Set on a session's token. */
-  declare memory: GatewayMemory | undefined;
+  declare memory: MessageMemory | undefined;
   /** Only `cancel` sets it. */
   isCancelled = false;
   /** Allocated with the first listener, because most tokens never get one. */

@@ -15,6 +15,10 @@ export class Slots {
     return this.#free > 0;
   }
 
+  get waitingCount(): number {
+    return this.#waiting.size;
+  }
+
   /**
    * Runs `work` once a slot is free, and takes `count` slots for it. The signal only ends the wait: work that has
    * started keeps its slots.

@@ -75,6 +75,8 @@ const CATCHING_LOCKS_MAX = threshold('cluster-txn.CATCHING_LOCKS_MAX', 10_000, 2
 
 /** Smaller writes are grouped into parts of about 1 MiB, which flow control limits. */
 const CHARGED_WRITE_BYTES = 2 << 20;
+/** The copies of a written row that are alive at one time. */
+const WRITE_COPIES = 3;
 
 export class ClusterTxn extends ReadingTxn implements SessionTxn {
   readonly snapshot: TxnSnapshot = new TxnSnapshot(this);
@@ -394,7 +396,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   #charge(bytes: number): void {
-    if (this.cancellation.memory?.coverWrite(bytes) === false)
+    if (this.cancellation.memory?.coverPeak(bytes * WRITE_COPIES) === false)
       throw new KvError('out_of_memory', `There is no room to write ${bytes} bytes in one piece.`);
   }
 

@@ -10,7 +10,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import { TABLES_SPAN, indexPrefixOf } from '../../base/kv/keyspace.ts';
 import { moved } from '../leader/replies.ts';
 import type { GetRequest, ScanRequest, Unrouted } from '../protocol/requests.ts';
-import type { LogPosition, PackedReply, RangeReply, RowsReply } from '../protocol/replies.ts';
+import type { LogPosition, PackedReply, RangeReply } from '../protocol/replies.ts';
 import { encodeVersioned } from '../protocol/versioned-values.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
@@ -19,6 +19,8 @@ import { threshold } from '../../base/thresholds.ts';
 
 /** With at least this many keys, a single scan first checks whether all of them are absent. */
 const MANY_KEYS = threshold('state-read.MANY_KEYS', 32, 2);
+/** A batch of this size does not wait behind long reads. */
+const BACKLOG_ROWS = 24;
 
 export interface ReadAt {
   readonly ts: Timestamp;
@@ -59,8 +61,19 @@ function rowsOf(
   { host: { mvcc }, state }: Replica,
   request: Unrouted<ScanRequest>,
   { ts, closedBehind }: ReadAt,
-): MaybePromise<RowsReply | PackedReply> {
-  const { limitRows, limitBytes, reverse } = request;
+): MaybePromise<RangeReply> {
+  const { limitBytes, reverse } = request;
+  let { limitRows } = request;
+  // A read that timed out in the queue would be sent again, and lengthen it. A short scan still gets all its rows.
+  if (mvcc.hasReadBacklog) {
+    if (request.isPacked === true)
+      return {
+        kind: 'unavailable',
+        reason: 'too many scans are waiting for the disk',
+        isBusy: true,
+      };
+    limitRows = Math.min(limitRows, BACKLOG_ROWS);
+  }
   const span = withoutFence(request.span, state.descriptor.start);
   if (request.isPacked === true) {
     return thenMaybe(

@@ -31,3 +31,10 @@ export function heapExhausted(): SqlError {
     hint: 'Retry when fewer statements are running, or give the node more memory with --memory.',
   });
 }
+
+export function noRoomForText(): SqlError {
+  return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+    detail: 'Other statements have left too little memory to parse and plan this long statement.',
+    hint: 'Retry when fewer statements are running, send bulk data with COPY, or give the node more memory with --memory.',
+  });
+}

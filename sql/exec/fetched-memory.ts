@@ -13,9 +13,7 @@ import { type StatementMemory, nodeIsFull } from './node-memory.ts';
 const STEP_BYTES = threshold('fetched-memory.STEP_BYTES', 64 << 10, 4096);
 /** A larger row keeps its large values outside itself. Those are fetched in pieces, and charged with their batch. */
 const VALUE_BYTES_MAX = bulkSizes.rowBytesMax.usual;
-/** The copies of a written row that are alive at one time. The cap lets every row within the limit be written alone. */
-const WRITE_COPIES = 3;
-const WRITE_FRACTION_MAX = 1 / 3;
+const PEAK_FRACTION_MAX = 1 / 3;
 
 export class FetchedMemory {
   readonly #memory: StatementMemory;
@@ -50,9 +48,9 @@ export class FetchedMemory {
     if (!this.tryCover(bytes, false)) throw nodeIsFull(this.#memory.node, what);
   }
 
-  tryCoverWrite(bytes: number): boolean {
-    const bytesMax = this.#memory.node.bytesMax * WRITE_FRACTION_MAX;
-    return this.tryCover(Math.min(bytes * WRITE_COPIES, bytesMax), false);
+  tryCoverPeak(bytes: number): boolean {
+    const bytesMax = this.#memory.node.bytesMax * PEAK_FRACTION_MAX;
+    return this.tryCover(Math.min(bytes, bytesMax), false);
   }
 
   /** Optional input is refused as soon as operators spill. */

@@ -11,6 +11,9 @@
  * Sessions, caches and operators that can spill are each limited to a fraction of the budget, so that none of them can
  * starve other statements. When the budget is full, small statements and sessions borrow from a reserve
  * (memory-reserve.ts).
+ *
+ * A statement may overdraw a full budget in proportion to what it has. So when many grow at once, the smaller ones fail
+ * first, and the largest one finishes. Otherwise the retries of the others would take every byte that is released.
  */
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -32,6 +35,8 @@ const SESSIONS_FRACTION = 5 / 8;
 /** Busy connections are never refused. They leave the rest of the budget, so that some large statements can still run. */
 const CONNECTION_BYTES = 96 << 10;
 const CONNECTIONS_FRACTION = 2 / 3;
+/** A statement's overdraft, as a fraction of its own memory. It never exceeds the memory of the other statements. */
+const OVERDRAFT_FRACTION = 1 / 4;
 
 export class NodeMemory {
   readonly bytesMax: number;
@@ -102,9 +107,10 @@ export class NodeMemory {
     this.#sessionBytes -= bytes;
   }
 
-  /** Reserves memory for a statement. Returns false if it does not fit. */
-  take(bytes: number): boolean {
-    if (!this.#makeRoom(bytes)) return false;
+  /** Reserves memory for a statement that has `ownBytes` already. Returns false if it does not fit. */
+  take(bytes: number, ownBytes = 0): boolean {
+    const overdraftBytes = Math.min(ownBytes * OVERDRAFT_FRACTION, this.#heldBytes - ownBytes);
+    if (!this.#makeRoom(bytes, Math.max(0, overdraftBytes))) return false;
     this.#heldBytes += bytes;
     if (this.#heldBytes >= HIGH_USAGE_BYTES.value) this.#setUsageHigh(true);
     return true;
@@ -115,10 +121,10 @@ export class NodeMemory {
     if (this.#heldBytes < HIGH_USAGE_BYTES.value / 2) this.#setUsageHigh(false);
   }
 
-  #makeRoom(bytes: number): boolean {
+  #makeRoom(bytes: number, overdraftBytes = 0): boolean {
     const leftBytes = this.freeBytes - bytes;
-    if (leftBytes < 0) return false;
-    this.caches.shrinkTo(leftBytes);
+    if (leftBytes < -overdraftBytes) return false;
+    this.caches.shrinkTo(Math.max(0, leftBytes));
     return true;
   }
 
@@ -164,7 +170,7 @@ export class StatementMemory {
 
   take(bytes: number): boolean {
     if (this.#hasEnded) return true;
-    if (!this.node.take(bytes) && !this.#borrow(bytes)) return false;
+    if (!this.node.take(bytes, this.#heldBytes) && !this.#borrow(bytes)) return false;
     this.#heldBytes += bytes;
     return true;
   }

@@ -54,6 +54,8 @@ const HISTORY_READS_MAX = threshold('mvcc-reader.HISTORY_READS_MAX', 8, 1);
 /** A long read returns about 1 MiB. One may run for each such part of the page cache, and at least as many as LevelDB has threads. */
 const PAGE_BYTES_PER_READ = 4 << 20;
 const LONG_READS_MIN = threshold('mvcc-reader.LONG_READS_MIN', 4, 1);
+/** This many long reads take about a second, which is well below the timeout of a request. */
+const BACKLOG_READS = threshold('mvcc-reader.BACKLOG_READS', 64, 2);
 const NO_HEAD_CACHE = new HeadCache(0);
 
 export interface StartState {
@@ -234,6 +236,10 @@ export abstract class MvccReader {
       highestTs: this.latestTs,
       scheduler: this.scheduler,
     };
+  }
+
+  get hasReadBacklog(): boolean {
+    return this.#longReads.waitingCount >= BACKLOG_READS.value;
   }
 
   /** Number of keys that scans have stepped over because they had no row at the snapshot. */

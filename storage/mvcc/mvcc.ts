@@ -69,6 +69,8 @@ export interface Mvcc {
   ): MaybePromise<PackedScanResult>;
   /** Like `scanPacked`, but neither reads nor fills the caches. For background work. */
   readPages(span: Span, ts: Timestamp): MaybePromise<PageBatch>;
+  /** True while so many long reads wait for the engine that clients should begin no more. */
+  readonly hasReadBacklog: boolean;
 
   // Validation (TXN-7).
   /**

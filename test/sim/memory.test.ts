@@ -2,7 +2,7 @@
  * Tests the limits on a node's memory other than cache sizes: the total size of all in-memory Raft logs, and
  * backpressure on writes.
  */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { Key } from '../../base/span.ts';
@@ -10,6 +10,7 @@ import { tablePrefix } from '../../base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
+import { MvccReader } from '../../storage/mvcc/mvcc-reader.ts';
 import { Setting } from './setting.ts';
 
 const VALUE = Buffer.alloc(1000);
@@ -155,10 +156,29 @@ it('refuses a large write for which its session has no memory, and accepts a sma
   const cluster = new EmbeddedCluster(world, { size: 1 });
   await cluster.start();
   const { signal } = new AbortController();
-  cancellationOf(signal).memory = { coverRead: () => true, coverWrite: () => false };
+  cancellationOf(signal).memory = { coverRead: () => true, coverPeak: () => false };
   const txn = must(cluster.kv(1)).begin({ txnMaxBytes: 1 << 30, signal });
   await txn.put(keyIn(0), VALUE, undefined);
   expect(() => txn.put(keyIn(1), Buffer.alloc(3 << 20), undefined)).toThrow(
     expect.objectContaining({ code: 'out_of_memory' }),
   );
+});
+
+it('answers a short scan while long reads wait for the disk, and delays a long one without failing it', async () => {
+  const world = new SimWorld(14);
+  const cluster = new EmbeddedCluster(world, { size: 1 });
+  await cluster.start();
+  const begin = () =>
+    must(cluster.kv(1)).begin({ txnMaxBytes: 1 << 20, signal: new AbortController().signal });
+  const writer = begin();
+  for (let i = 100; i < 200; i++) await writer.put(keyIn(0, i), VALUE, undefined);
+  await world.settle(Promise.resolve(writer.commit()));
+  const backlog = vi.spyOn(MvccReader.prototype, 'hasReadBacklog', 'get').mockReturnValue(true);
+  const scan = () => begin().scan({ start: keyIn(0), end: keyIn(1) }, undefined);
+  expect(await world.settle(Promise.resolve(scan().next()))).toHaveLength(24);
+  const long = Promise.resolve(scan().nextPacked?.());
+  await world.run(10_000);
+  expect(await Promise.race([long, Promise.resolve('waits')])).toBe('waits');
+  backlog.mockRestore();
+  expect(await world.settle(long)).toMatchObject([{ from: 0, to: 100 }]);
 });

@@ -29,8 +29,12 @@ import { FetchedMemory } from '../fetched-memory.ts';
 
 /** The buffer of the input grows by doubling. */
 const INPUT_COPIES = 2;
-/** A long COPY keeps this much beside its rows: the last chunk, the buffer of lines, and the pages of its writes. */
-const BUFFER_BYTES = 384 << 10;
+/**
+ * A long COPY keeps this much beside its rows: the last chunk, the buffer of lines, and the pages of its writes. It is
+ * reserved in one step, so that a COPY seldom fails after much work.
+ */
+const BUFFER_BYTES = 512 << 10;
+const SHORT_INPUT_BYTES = 64 << 10;
 
 export interface CopyTarget {
   readonly writer: RowWriter;
@@ -86,8 +90,11 @@ export function* copyFrom(
       if (chunk.done === true) input.finish();
       else {
         target.counts.bytes += chunk.value.length;
-        const bufferBytes = Math.min(target.counts.bytes * INPUT_COPIES, BUFFER_BYTES);
-        buffers?.cover(bufferBytes + inserter.unparsedBytes * INPUT_COPIES, 'input of COPY');
+        if (target.counts.bytes > SHORT_INPUT_BYTES)
+          buffers?.cover(
+            Math.max(BUFFER_BYTES, inserter.unparsedBytes * INPUT_COPIES),
+            'input of COPY',
+          );
         inserter.unparsedBytes += chunk.value.length;
         input.push(chunk.value);
       }

@@ -181,7 +181,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;
   scratch: ScratchFiles | undefined;
-  /** What the gateway holds for the running statement. */
+  /** What the parser and the gateway hold for the running message. */
   reads: FetchedMemory | undefined;
 
   // `QuorateSession` writes these fields: the first four when it is created, and the others for each message.
@@ -381,14 +381,14 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   coverRead(bytes: number, isOptional: boolean): boolean {
-    return this.#gatewayMemory()?.tryCover(bytes, isOptional) !== false;
+    return this.#messageMemory()?.tryCover(bytes, isOptional) !== false;
   }
 
-  coverWrite(bytes: number): boolean {
-    return this.#gatewayMemory()?.tryCoverWrite(bytes) !== false;
+  coverPeak(bytes: number): boolean {
+    return this.#messageMemory()?.tryCoverPeak(bytes) !== false;
   }
 
-  #gatewayMemory(): FetchedMemory | undefined {
+  #messageMemory(): FetchedMemory | undefined {
     // A read can outlast its statement, and nothing would then release its memory.
     if (!this.isRunning) return undefined;
     return (this.reads ??= new FetchedMemory(this.keptMemory.forStatement()));

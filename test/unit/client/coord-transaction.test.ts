@@ -1,21 +1,21 @@
-/** Which errors make the coordination client run a transaction again. */
+/** Which of the server's errors make the coordination client run a transaction again. */
 import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
-import { transaction } from '../../../src/coord/index.ts';
+import { isTransient } from '../../../src/coord/errors.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 
 it.each([
-  ['disk_full', 2],
-  ['program_limit_exceeded', 1],
-])('after the error %s, has run its body %i times', async (condition, expected) => {
+  ['disk_full', true],
+  ['program_limit_exceeded', false],
+])('takes the error %s as transient: %s', async (condition, expected) => {
   const server = await startLocalServer();
-  const pool = new pg.Pool({ host: '127.0.0.1', port: server.port, user: 'postgres' });
-  onTestFinished(() => pool.end().then(() => server.close()));
-  let runs = 0;
-  const [result] = await Promise.allSettled([
-    transaction(pool, async (client) => {
-      if (++runs === 1) await client.query(`DO $$ BEGIN RAISE ${condition}; END $$`);
-    }),
-  ]);
-  expect([runs, result.status]).toEqual([expected, expected > 1 ? 'fulfilled' : 'rejected']);
+  onTestFinished(() => server.close());
+  const client = await new pg.Client({
+    host: '127.0.0.1',
+    port: server.port,
+    user: 'postgres',
+  }).connect();
+  const answer = await client.query(`DO $$ BEGIN RAISE ${condition}; END $$`).catch(isTransient);
+  await client.end();
+  expect(answer).toBe(expected);
 });

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
+import { SessionMemory } from '../../../../sql/session/state/session-memory.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
 import { VirtualTime, harnessOver } from '../../../support/sql-harness.ts';
 
@@ -118,4 +119,35 @@ it('charges busy connections a fixed amount, and keeps a third for other work', 
   expect(memory.freeBytes).toBe(27 * MIB);
   memory.busyConnections = 1000;
   expect([memory.take(11 * MIB), memory.take(10 * MIB)]).toEqual([false, true]);
+});
+
+it('lets some statements finish when all grow at once, and the refused ones begin again', () => {
+  const node = new NodeMemory(100 * MIB);
+  const begin = () => ({ memory: new SessionMemory(node).forStatement(), mib: 0 });
+  const running = Array.from({ length: 50 }, begin);
+  let finished = 0;
+  for (let round = 0; round < 200; round++) {
+    for (const [i, statement] of running.entries()) {
+      const hasGrown = statement.memory.take(MIB);
+      if (hasGrown && ++statement.mib < 60) continue;
+      finished += Number(hasGrown);
+      statement.memory.end();
+      running[i] = begin();
+    }
+    expect(node.heldBytes).toBeLessThanOrEqual(115 * MIB);
+  }
+  expect(finished).toBeGreaterThanOrEqual(2);
+});
+
+it('charges the syntax tree of a long statement', async () => {
+  const memory = new NodeMemory(30 * MIB);
+  const session = await nodeWith(memory)();
+  const long = `SELECT 1 WHERE 5 IN (${Array.from({ length: 20_000 }, (_, i) => i).join()})`;
+  memory.take(25 * MIB);
+  expect([await execute(session, long), await execute(session, 'SELECT 1')]).toEqual([
+    '53200',
+    undefined,
+  ]);
+  memory.giveBack(25 * MIB);
+  expect([await execute(session, long), memory.heldBytes]).toEqual([undefined, 0]);
 });
