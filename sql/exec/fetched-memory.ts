@@ -13,7 +13,7 @@ import { type StatementMemory, nodeIsFull } from './node-memory.ts';
 const STEP_BYTES = threshold('fetched-memory.STEP_BYTES', 64 << 10, 4096);
 /** A larger row keeps its large values outside itself. Those are fetched in pieces, and charged with their batch. */
 const VALUE_BYTES_MAX = bulkSizes.rowBytesMax.usual;
-const PEAK_FRACTION_MAX = 1 / 3;
+const PEAK_FRACTION_MAX = 1 / 2;
 
 export class FetchedMemory {
   readonly #memory: StatementMemory;

@@ -59,6 +59,9 @@ import type { ScratchFiles } from '../../base/scratch.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
+/** An idle session forgets a longer text, which is not charged to it. */
+const KEPT_QUERY_LENGTH_MAX = 32 << 10;
+
 export class QuorateSession implements Session {
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
   isQueued = false;
@@ -418,6 +421,7 @@ export class QuorateSession implements Session {
     if (block === undefined && this.#progress === 'ran a statement') ctx.databaseCounts.commits++;
     ctx.isRunning = false;
     ctx.reads?.release();
+    if (ctx.clientQuery.length > KEPT_QUERY_LENGTH_MAX) ctx.clientQuery = '';
     if (ctx.time.isAlone) ctx.time.endMessage();
     if (block === undefined) this.#transactionTimeout.stop();
     else if (ctx.settings.parsed.transactionTimeoutMs !== this.#transactionTimeout.timeoutMs)

@@ -122,9 +122,13 @@ describe.skipIf(!hasPrlimit)('a node with 512 MiB of memory', () => {
   it('survives many connections that each need a lot of memory', async () => {
     const sql = `SELECT cardinality(array_agg(${wide(200_000)})) FROM generate_series(1, 100) g`;
     const outcomes = await Promise.all(times(30, () => sql).map((each) => outcomeOf([each])));
-    expect(outcomes).toContain('53200');
-    expect(outcomes.filter((each) => each !== 'ok' && each !== '53200')).toEqual([]);
+    expect(new Set(outcomes)).toEqual(new Set(['ok', '53200']));
     expect(await outcomeOf([sql])).toBe('ok');
+  });
+
+  it('keeps no long query for an idle session', async () => {
+    const sql = `SELECT 1 /* ${'x'.repeat(900_000)} */`;
+    for (let i = 0; i < 250; i++) expect(await outcomeOf([sql])).toBe('ok');
   });
 
   it('refuses to restore a catalog that does not fit, but restores one of its tables', async () => {

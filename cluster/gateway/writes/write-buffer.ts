@@ -39,8 +39,15 @@ const TAILS_MAX = threshold('write-buffer.TAILS_MAX', 8, 1);
  * creates no more runs, never builds that filter.
  */
 const unfilteredRuns = (): number => 1 + TAILS_MAX.value;
-/** The initial capacity of the buffer's Bloom filter, in keys. */
+/** The initial capacity of the buffer's Bloom filter: a multiple of the writes so far, and at most this many keys. */
+const FILTER_GROWTH = 16;
 const FILTER_KEYS = threshold('write-buffer.FILTER_KEYS', 1 << 20, 2);
+/** The map is charged to the node's memory for transactions in steps of this size. The first step is free. */
+const STEP_BYTES = threshold('write-buffer.STEP_BYTES', 32 << 10, 256);
+/** With their objects, the writes in the map take about this many times their size. */
+const MAP_FACTOR = 2;
+/** If that memory is full, the map is frozen at this fraction of the buffer, which keeps the number of runs low. */
+const EARLY_RUN_FRACTION = 1 / 64;
 
 interface Tail {
   readonly prefix: Key;
@@ -57,6 +64,9 @@ export class WriteBuffer {
   /** The closed runs, oldest first. They are immutable. */
   #runs: WriteRun[] = [];
   #runBytes = 0;
+  /** The size of the map when it was last charged. */
+  #chargedBytes = 0;
+  #isClosed = false;
   /**
    * A Bloom filter over the keys of all runs after the first `unfilteredRuns`, including keys that were rolled back. It
    * lets the lookup of a new key skip those runs.
@@ -78,6 +88,17 @@ export class WriteBuffer {
   /** Releases the scratch file. Neither this buffer nor its copies may be read afterwards. */
   close(): void {
     this.#store?.close();
+    if (this.#chargedBytes > 0) this.#charge(0);
+    this.#isClosed = true;
+  }
+
+  /** Returns whether the node's memory for transactions still has room. */
+  #charge(mapBytes: number): boolean {
+    const { shared, reservedBytes = 0 } = this.#spill;
+    if (shared === undefined || this.#isClosed) return true;
+    shared.freeBytes -= (mapBytes - this.#chargedBytes) * MAP_FACTOR;
+    this.#chargedBytes = mapBytes;
+    return shared.freeBytes > reservedBytes;
   }
 
   /**
@@ -122,7 +143,12 @@ export class WriteBuffer {
     this.#log?.add(key, value, seq);
     if (this.isLarge && !this.#wereTailsCut && this.#tryAppend(key, value, seq)) return;
     this.#recent.add(key, value, seq);
-    if (this.#recent.sizeBytes > bulkSizes.runBytes.value) this.#freeze();
+    const mapBytes = this.#recent.sizeBytes;
+    if (mapBytes > bulkSizes.runBytes.value) this.#freeze();
+    else if (mapBytes > this.#chargedBytes + STEP_BYTES.value) {
+      const hasRoom = this.#charge(mapBytes);
+      if (!hasRoom && mapBytes > this.#runBytes * EARLY_RUN_FRACTION) this.#freeze();
+    }
   }
 
   /**
@@ -338,11 +364,12 @@ export class WriteBuffer {
     }
     this.#addRun(run);
     this.#recent = new RecentWrites();
+    this.#charge(0);
     this.#wereTailsCut = false;
   }
 
   #notePacked(hash: number): void {
-    this.#packedKeys ??= new KeyFilter(FILTER_KEYS.value);
+    this.#packedKeys ??= new KeyFilter(Math.min(FILTER_KEYS.value, FILTER_GROWTH * this.seq));
     this.#packedKeys.add(hash);
   }
 

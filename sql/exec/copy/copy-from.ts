@@ -30,10 +30,10 @@ import { FetchedMemory } from '../fetched-memory.ts';
 /** The buffer of the input grows by doubling. */
 const INPUT_COPIES = 2;
 /**
- * A long COPY keeps this much beside its rows: the last chunk, the buffer of lines, and the pages of its writes. It is
+ * A long COPY keeps this much beside its rows: its last chunks, its buffer of lines, and the pages of its writes. It is
  * reserved in one step, so that a COPY seldom fails after much work.
  */
-const BUFFER_BYTES = 512 << 10;
+const BUFFER_BYTES = 1280 << 10;
 const SHORT_INPUT_BYTES = 64 << 10;
 
 export interface CopyTarget {

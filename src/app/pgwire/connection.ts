@@ -411,7 +411,7 @@ export class Connection {
     const session = this.#session;
     const extended = this.#extended;
     if (session === undefined || extended === undefined) return this.#login.next();
-    const message = this.#decoder.next();
+    const message = this.#decoder.next(false);
     if (message === undefined) return false;
     this.#host.counters.sqlMessages++;
     // Ignore leftovers of a failed `COPY`. The client sent them before it received the error.

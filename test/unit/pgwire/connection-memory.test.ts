@@ -174,6 +174,12 @@ describe('the queue of uploads', () => {
     expect(events.at(-1)).toBe('c begins');
   });
 
+  it('leaves two thirds of the budget for running short messages', () => {
+    const { events, enter } = setUp();
+    for (let i = 0; i < 10; i++) enter('short', 1);
+    expect(events).toHaveLength(6);
+  });
+
   it('refuses a silent upload only when another one waits', () => {
     const { time, events, enter } = setUp();
     enter('silent', 3, () => 100);

@@ -10,7 +10,9 @@ import type { BufferMemory } from '../../../../sql/session/session-api.ts';
 
 /** A longer message is charged only this much, and so runs alone. The heap gauge guards its real size. */
 const UPLOADS_FRACTION = 1 / 6;
-/** A message of at most this size does not queue while the budget has room, and does not count toward the share. */
+/** Short messages may fill the uploads up to this fraction. */
+const ALL_FRACTION = 1 / 3;
+/** A message of at most this size may overtake longer ones, and does not count toward their share. */
 const SHORT_BYTES = threshold('upload-queue.SHORT_BYTES', 1 << 20, 64);
 /** A message that has waited for this long is refused. */
 const WAIT_MAX_MS = 30_000;
@@ -46,6 +48,7 @@ export class UploadQueue {
   readonly #waiting = new Map<Upload, number>();
   readonly #admitted = new Map<Upload, Admission>();
   #sharedBytes = 0;
+  #chargedBytes = 0;
   #timer: Timer | undefined;
 
   constructor(env: QueueEnv) {
@@ -72,6 +75,7 @@ export class UploadQueue {
     if (admission === undefined) return;
     this.#admitted.delete(upload);
     this.#sharedBytes -= admission.sharedBytes;
+    this.#chargedBytes -= admission.chargedBytes;
     upload.memory.giveBack(admission.chargedBytes);
   }
 
@@ -81,10 +85,12 @@ export class UploadQueue {
     const chargedBytes = Math.min(bytes, Math.floor(shareBytes));
     const sharedBytes = bytes > SHORT_BYTES.value ? chargedBytes : 0;
     if (this.#sharedBytes + sharedBytes > shareBytes) return false;
+    if (this.#chargedBytes + chargedBytes > memory.node.bytesMax * ALL_FRACTION) return false;
     // The rest of the budget is for running the messages.
     const isCrowded = this.#admitted.size > 0 && memory.node.freeBytes < chargedBytes + shareBytes;
     if (isCrowded || !memory.take(chargedBytes)) return false;
     this.#sharedBytes += sharedBytes;
+    this.#chargedBytes += chargedBytes;
     const [missingBytes, heardMs] = [upload.missingBytes(), this.#env.clock.monotonicMs()];
     this.#admitted.set(upload, { chargedBytes, sharedBytes, missingBytes, heardMs });
     return true;
