@@ -18,8 +18,8 @@ export interface MessageMemory {
   /** Returns whether the gateway may hold `bytes` at a time. An optional read is refused sooner. */
   coverRead(bytes: number, isOptional: boolean): boolean;
   /**
-   * Returns whether an operation may need about `bytes` at its peak. The charge is capped, because it is an estimate and
-   * must not fail an operation that runs alone.
+   * Returns whether an operation may need about `bytes` at its peak. The charge is capped, because it is an estimate
+   * and must not fail an operation that runs alone.
    */
   coverPeak(bytes: number): boolean;
 }

@@ -32,7 +32,7 @@ const HIGH_USAGE_BYTES = threshold('node-memory.HIGH_USAGE_BYTES', 6 << 20, 1024
 const SPILL_FRACTION = 7 / 8;
 /** The fraction of the budget that all sessions together may use. */
 const SESSIONS_FRACTION = 5 / 8;
-/** Busy connections are never refused. They leave the rest of the budget, so that some large statements can still run. */
+/** Busy connections are never refused. They leave the rest of the budget, so that some long statements still run. */
 const CONNECTION_BYTES = 96 << 10;
 const CONNECTIONS_FRACTION = 2 / 3;
 /** A statement's overdraft, as a fraction of its own memory. It never exceeds the memory of the other statements. */

@@ -51,7 +51,10 @@ const SHORT_SCAN_ROWS = threshold('mvcc-reader.SHORT_SCAN_ROWS', 1000, 4);
 const BATCH_KEYS_MIN = threshold('mvcc-reader.BATCH_KEYS_MIN', 32, 1);
 /** The most old versions that one batch looks up concurrently. */
 const HISTORY_READS_MAX = threshold('mvcc-reader.HISTORY_READS_MAX', 8, 1);
-/** A long read returns about 1 MiB. One may run for each such part of the page cache, and at least as many as LevelDB has threads. */
+/**
+ * A long read returns about 1 MiB. One may run for each such part of the page cache, and at least as many as LevelDB
+ * has threads.
+ */
 const PAGE_BYTES_PER_READ = 4 << 20;
 const LONG_READS_MIN = threshold('mvcc-reader.LONG_READS_MIN', 4, 1);
 /** This many long reads take about a second, which is well below the timeout of a request. */

@@ -212,8 +212,8 @@ export function allocatorSettings(budgetBytes: number | undefined): Record<strin
 }
 
 /**
- * Returns the size of the blocks from which Node.js cuts small buffers. One live buffer keeps its whole block alive, and
- * every connection has a few. A small budget cannot afford that with the default of 64 KiB.
+ * Returns the size of the blocks from which Node.js cuts small buffers. One live buffer keeps its whole block alive,
+ * and every connection has a few. A small budget cannot afford that with the default of 64 KiB.
  */
 export function bufferPoolBytesOf(budgetBytes: number | undefined): number {
   return isSmall(budgetBytes) ? 8 << 10 : 64 << 10;

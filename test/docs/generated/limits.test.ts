@@ -85,8 +85,8 @@ const SHARES: Readonly<Record<keyof MemoryShares, readonly [use: string, atLimit
     'Further frames are dropped, and their senders retry.',
   ],
   txnBytes: [
-    'Uncommitted writes (at most 7/8), rows that are locked ahead, and the keys of large reads',
-    'Large transactions spill to scratch files, and upserts lock row by row.',
+    'Uncommitted writes (about 7/8 at most), rows that are locked ahead, and the keys of large reads',
+    'Transactions above 32 KiB spill to scratch files, and upserts lock row by row.',
   ],
 };
 

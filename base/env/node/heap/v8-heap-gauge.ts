@@ -34,7 +34,7 @@ const CACHE_FACTOR = 3;
 const COLLECTING_SHARE = 1 / 15;
 /** How far collections may run ahead of that share. Each purpose leaves some time for the more pressing ones. */
 const BURST_MS = { early: 300, running: 650, lastResort: 1000, overflow: 1500 };
-/** Each collection is owed a rest of its own length. None begins while this much is owed, so that clients are served. */
+/** Each collection is owed a rest of its own length. None begins while this much is owed. */
 const REST_MS_MAX = 200;
 /** The heap counts as crowded for this long after it was above `FOR_SPILLABLE`. */
 const CROWDED_MS = 15_000;

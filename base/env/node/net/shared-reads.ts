@@ -11,7 +11,7 @@ import net from 'node:net';
 
 const READ_BYTES = 64 * 1024;
 const shared = Buffer.allocUnsafeSlow(READ_BYTES);
-/** A client's burst of input begins with a short read. A receiver that has no room can then leave the rest in the kernel. */
+/** A client's burst of input begins with a short read. A full node can then leave the rest in the kernel. */
 const sharedStart = shared.subarray(0, READ_BYTES / 4);
 
 interface Inner {
