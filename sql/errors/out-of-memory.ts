@@ -38,3 +38,10 @@ export function noRoomForText(): SqlError {
     hint: 'Retry when fewer statements are running, send bulk data with COPY, or give the node more memory with --memory.',
   });
 }
+
+export function noRoomForPipeline(): SqlError {
+  return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+    detail: 'Other statements have left too little memory for this long pipeline.',
+    hint: 'Retry when fewer statements are running, send Sync more often, or give the node more memory with --memory.',
+  });
+}

@@ -35,6 +35,8 @@ const SESSIONS_FRACTION = 5 / 8;
 /** Busy connections are never refused. They leave the rest of the budget, so that some long statements still run. */
 const CONNECTION_BYTES = 96 << 10;
 const CONNECTIONS_FRACTION = 2 / 3;
+/** Caches keep this much of the connections' part. Without plans, a node is slowest when it has the most work. */
+const KEPT_CACHES_FRACTION = 1 / 32;
 /** A statement's overdraft, as a fraction of its own memory. It never exceeds the memory of the other statements. */
 const OVERDRAFT_FRACTION = 1 / 4;
 
@@ -57,7 +59,7 @@ export class NodeMemory {
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
     this.bytesMax = bytesMax;
     this.reserve = new MemoryReserve(bytesMax);
-    this.caches = new CacheMemory(bytesMax, () => this.freeBytes);
+    this.caches = new CacheMemory(bytesMax, () => this.#cacheRoomOf(this.freeBytes));
     this.#onUsageChange = onMany;
   }
 
@@ -124,8 +126,16 @@ export class NodeMemory {
   #makeRoom(bytes: number, overdraftBytes = 0): boolean {
     const leftBytes = this.freeBytes - bytes;
     if (leftBytes < -overdraftBytes) return false;
-    this.caches.shrinkTo(Math.max(0, leftBytes));
+    this.caches.shrinkTo(this.#cacheRoomOf(leftBytes));
     return true;
+  }
+
+  #cacheRoomOf(freeBytes: number): number {
+    const keptBytes = Math.min(
+      this.busyConnections * CONNECTION_BYTES,
+      this.bytesMax * KEPT_CACHES_FRACTION,
+    );
+    return Math.max(freeBytes, keptBytes);
   }
 
   #setUsageHigh(holdsMany: boolean): void {

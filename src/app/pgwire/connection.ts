@@ -35,7 +35,7 @@ import { ClientLogin, extensionsOf } from './login/client-login.ts';
 import { parseStartupOptions } from './startup-options.ts';
 import { WireSink } from './wire-sink.ts';
 import type { RequestQueue } from './request-queue.ts';
-import { BACKLOG_STEP_BYTES, ConnectionMemory } from './memory/connection-memory.ts';
+import { BACKLOG_STEP_BYTES, ConnectionMemory, LONG_PIPELINE } from './memory/connection-memory.ts';
 import type { UploadQueue } from './memory/upload-queue.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -100,6 +100,8 @@ export class Connection {
   #timeouts: ClientTimeouts | undefined;
   #isHandling = false;
   #isPaused = false;
+  /** The Bind messages since the last Sync. */
+  #bindCount = 0;
   /** True while the message being handled, such as a `COPY`, is waiting for more input. */
   #isInputWanted = false;
   #isClosed = false;
@@ -331,7 +333,9 @@ export class Connection {
       const session = this.#session;
       const { lastType } = decoder;
       const isNewRequest =
-        lastType === EXECUTE_TYPE ? !decoder.isSyncNext() : BEFORE_READY.includes(lastType);
+        lastType === EXECUTE_TYPE
+          ? !this.#isSkipping && !decoder.isSyncNext()
+          : BEFORE_READY.includes(lastType);
       const needsTurn = isNewRequest && !hasTurn && session !== undefined && decoder.hasMessage();
       if (needsTurn && !this.#host.requests.admits() && !this.#mayPass(session)) {
         this.#queue(session);
@@ -411,8 +415,14 @@ export class Connection {
     const session = this.#session;
     const extended = this.#extended;
     if (session === undefined || extended === undefined) return this.#login.next();
+    if (this.#decoder.lastType === SYNC_TYPE) this.#bindCount = 0;
     const message = this.#decoder.next(false);
-    if (message === undefined) return false;
+    if (message === undefined) {
+      // A long message that will be ignored must not wait for memory.
+      if (this.#isSkipping || COPY_TYPES.includes(this.#decoder.longType))
+        this.#decoder.refuseLong();
+      return false;
+    }
     this.#host.counters.sqlMessages++;
     // Ignore leftovers of a failed `COPY`. The client sent them before it received the error.
     if (message.kind === 'copyData' || message.kind === 'copyDone' || message.kind === 'copyFail')
@@ -442,6 +452,7 @@ export class Connection {
       case 'parse':
         return extended.parse(message);
       case 'bind':
+        if (++this.#bindCount >= LONG_PIPELINE.value) this.#memoryOfBuffers()?.coverPipeline();
         return extended.bind(message);
       case 'describe':
         return extended.describe(message);

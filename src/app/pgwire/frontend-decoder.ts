@@ -129,7 +129,7 @@ export class FrontendDecoder {
    * A long message for which the node has too little memory. Its bytes are discarded as they arrive, and then `next`
    * throws.
    */
-  #refused: { readonly type: number; readonly error: SqlError } | undefined;
+  #refused: { readonly type: number; readonly error: SqlError | undefined } | undefined;
   /** Counts the long messages that have begun. */
   longCount = 0;
   /** Type byte of the last message consumed, even if it could not be decoded. */
@@ -180,10 +180,15 @@ export class FrontendDecoder {
     return this.#partsWanted - this.#partsBytes;
   }
 
-  /** Discards the unfinished long message, if there is one. `next` throws `error` in its place. */
-  refuseLong(error: SqlError): void {
+  /** The type byte of that long message. */
+  get longType(): number {
+    return this.#parts[0]?.[0] ?? 0;
+  }
+
+  /** Discards the unfinished long message, if there is one. `next` throws `error` in its place, or else omits it. */
+  refuseLong(error?: SqlError): void {
     if (this.longBytes === 0) return;
-    this.#refused = { type: this.#parts[0]?.[0] ?? 0, error };
+    this.#refused = { type: this.longType, error };
     this.#parts = [];
   }
 
@@ -255,7 +260,7 @@ export class FrontendDecoder {
       const { type, error } = this.#refused;
       this.#refused = undefined;
       this.lastType = type;
-      throw error;
+      if (error !== undefined) throw error;
     }
     if (available < 5) return undefined;
     const length = this.#buffer.readUInt32BE(this.#offset + 1);

@@ -78,6 +78,37 @@ describe('a server with a budget of 16 MiB', () => {
     await untilBusy(0);
   });
 
+  it('reserves memory for a long pipeline until its Sync, or refuses it', async () => {
+    const [first, second] = [await connect(), await connect()];
+    const execution = [serialize.bind({}), serialize.execute()];
+    const pipeline = Buffer.concat([
+      serialize.parse({ text: 'SELECT 1' }),
+      ...Array.from({ length: 20 }, () => execution).flat(),
+    ]);
+    first.send(pipeline);
+    await vi.waitFor(() => expect(memory.heldBytes).toBe(384 << 10), 10_000);
+    const rest = memory.freeBytes;
+    memory.take(rest);
+    memory.reserve.borrow('superusers', memory.reserve.shareBytes);
+    second.send(Buffer.concat([pipeline, serialize.sync()]));
+    expect(await answerOf(second)).toBe(`1${'2DC'.repeat(15)}EZ`);
+    first.send(serialize.sync());
+    expect(await answerOf(first)).toBe(`1${'2DC'.repeat(20)}Z`);
+    expect(memory.heldBytes).toBe(rest);
+  });
+
+  it('discards the long messages of a failed request without waiting for memory', async () => {
+    const [holder, client] = [await connect(), await connect()];
+    holder.send(upload(3 * MIB).subarray(0, 1000));
+    await untilHeld(3 * MIB);
+    client.send(serialize.query('COPY missing FROM STDIN'));
+    client.send(serialize.copyData(Buffer.alloc(2 * MIB)));
+    client.send(Buffer.concat([serialize.parse({ text: 'wrong' }), upload(2 * MIB)]));
+    expect([await answerOf(client), await answerOf(client)]).toEqual(['EZ', 'EZ']);
+    // A waiting message would have ended the silent upload.
+    await untilHeld(3 * MIB);
+  });
+
   it('charges the unfinished row of a COPY', async () => {
     const client = await connect();
     client.send(serialize.query('CREATE TABLE t (v text); COPY t FROM STDIN'));

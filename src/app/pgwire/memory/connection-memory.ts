@@ -1,9 +1,10 @@
 /**
  * Charges the buffers of one connection to the SQL budget: a long message, input that waits behind the running
- * statement, and output that the client has not read. Most connections never have any, and get no such account.
+ * statement, a long pipeline, and output that the client has not read. Most connections never have any, and get no such
+ * account.
  */
 import { threshold } from '../../../../base/thresholds.ts';
-import { noRoomForMessage } from '../../../../sql/errors/out-of-memory.ts';
+import { noRoomForMessage, noRoomForPipeline } from '../../../../sql/errors/out-of-memory.ts';
 import type { BufferMemory } from '../../../../sql/session/session-api.ts';
 import type { FrontendDecoder } from '../frontend-decoder.ts';
 import type { Upload, UploadQueue } from './upload-queue.ts';
@@ -12,6 +13,9 @@ import type { Upload, UploadQueue } from './upload-queue.ts';
 export const BACKLOG_STEP_BYTES = threshold('connection-memory.BACKLOG_STEP_BYTES', 64 << 10, 16);
 /** Such input can stay in the socket instead, so it is read only while this much of the budget is free. */
 const BACKLOG_FREE_FRACTION = 1 / 2;
+/** A pipeline of this many statements reserves memory for its input, its unsent results and its reads. */
+export const LONG_PIPELINE = threshold('connection-memory.LONG_PIPELINE', 16, 2);
+const PIPELINE_BYTES = 384 << 10;
 
 export interface ConnectionMemoryPorts {
   readonly memory: BufferMemory;
@@ -30,6 +34,7 @@ export class ConnectionMemory {
   #longCount = 0;
   #backlogBytes = 0;
   #outputBytes = 0;
+  #hasPipeline = false;
 
   constructor(ports: ConnectionMemoryPorts) {
     this.#ports = ports;
@@ -66,6 +71,12 @@ export class ConnectionMemory {
     return true;
   }
 
+  /** Throws if there is no room. The memory is kept until the request has been answered. */
+  coverPipeline(): void {
+    this.#hasPipeline ||= this.#ports.memory.take(PIPELINE_BYTES);
+    if (!this.#hasPipeline) throw noRoomForPipeline();
+  }
+
   /** Output cannot be refused, because it may report a commit. It takes what is free, which delays other work. */
   coverOutput(bytes: number): void {
     const { memory } = this.#ports;
@@ -82,6 +93,8 @@ export class ConnectionMemory {
   /** Call this when a request has been answered. */
   releaseInput(): void {
     const { memory, decoder } = this.#ports;
+    if (this.#hasPipeline) memory.giveBack(PIPELINE_BYTES);
+    this.#hasPipeline = false;
     if (decoder.missingBytes > 0) return;
     if (this.#upload !== undefined) {
       decoder.dropConsumed();

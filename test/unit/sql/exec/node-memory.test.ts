@@ -151,3 +151,12 @@ it('charges the syntax tree of a long statement', async () => {
   memory.giveBack(25 * MIB);
   expect([await execute(session, long), memory.heldBytes]).toEqual([undefined, 0]);
 });
+
+it('keeps the plans of busy connections in a full budget', async () => {
+  const memory = new NodeMemory(30 * MIB);
+  await execute(await nodeWith(memory)(), SORTED);
+  const { cacheBytes } = memory;
+  memory.busyConnections = 100;
+  expect(memory.take(memory.freeBytes)).toBe(true);
+  expect([cacheBytes > 0, memory.cacheBytes]).toEqual([true, cacheBytes]);
+});
