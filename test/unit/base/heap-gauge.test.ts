@@ -57,17 +57,29 @@ it('lets urgent work run on a heap on which other work waits', () => {
   expect(gauge.isExhausted(true)).toBeUndefined();
 });
 
-it('rests after a long collection, and keeps time for a heap that overflows', () => {
+it('waits for V8 to collect a crowded heap, and forces a collection only after half a second', () => {
   const { heap, gauge } = heapOf(70);
-  const fill = (garbage: number) => {
-    heap.garbage = garbage;
-    heap.nowMs += 1;
+  heap.garbage = 20;
+  expect([gauge.isExhausted(), gauge.hasRoomFor(1), gauge.isTight()]).toEqual([
+    undefined,
+    true,
+    true,
+  ]);
+  heap.nowMs += 499;
+  expect([gauge.isExhausted(), heap.collectingMs]).toEqual([undefined, 0]);
+  heap.nowMs += 1;
+  expect([gauge.isExhausted(), heap.collectingMs]).toEqual([false, 200]);
+});
+
+it('rests after long collections, and keeps time for a heap that overflows', () => {
+  const { heap, gauge } = heapOf(70);
+  const fill = (garbage: number, afterMs: number) => {
+    Object.assign(heap, { garbage, nowMs: heap.nowMs + afterMs });
     return gauge.isExhausted();
   };
-  expect([fill(20), fill(20), fill(20)]).toEqual([false, false, undefined]);
-  do heap.nowMs += 400;
-  while (fill(20) === false);
-  expect(fill(25)).toBe(false);
+  expect([fill(25, 1), fill(25, 1), fill(25, 1)]).toEqual([false, false, undefined]);
+  for (let i = 0; i < 3; i++) expect(fill(25, 600)).toBe(false);
+  expect([fill(20, 1), fill(20, 600), fill(25, 0)]).toEqual([undefined, undefined, false]);
 });
 
 it('reports a crowded heap until it has had room for a while', () => {

@@ -3,7 +3,8 @@
  * limit, the gauge forces a collection and measures again. V8's own collections run much earlier, so this happens only
  * when the heap really is filling up. If too much is still live, the gauge evicts caches before it refuses.
  *
- * Forced collections have a budget of time. While that is used up, the gauge must count the garbage as live.
+ * Forced collections have a budget of time. While that is used up, the gauge must count the garbage as live. A crowded
+ * heap is collected often by V8 itself (heap-growth.ts), with much shorter pauses, so the gauge forces less then.
  */
 import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
@@ -38,6 +39,8 @@ const BURST_MS = { early: 300, running: 650, lastResort: 1000, overflow: 1500 };
 const REST_MS_MAX = 200;
 /** The heap counts as crowded for this long after it was above `FOR_SPILLABLE`. */
 const CROWDED_MS = 15_000;
+/** Work waits this long for V8's own collection, before the gauge forces one. */
+const GRACE_MS = 500;
 /** Without a collection, allocations and urgent work may go up to this fraction, even if nothing is garbage. */
 const UNMEASURED_MAX = 0.93;
 
@@ -65,6 +68,8 @@ export class V8HeapGauge implements HeapGauge {
   #restedAtMs = 0;
   #isCrowded = false;
   #crowdedUntilMs = 0;
+  /** Set while the heap is above `FOR_RUNNING`. */
+  #graceEndMs: number | undefined;
 
   constructor(limits: HeapLimits, users?: HeapUsers, collect = collectAll) {
     this.#users = users;
@@ -78,10 +83,13 @@ export class V8HeapGauge implements HeapGauge {
 
   hasRoomFor(bytes: number, isOptional = false): boolean {
     if (bytes > this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove) return false;
-    const fits = this.#fits(bytes, FOR_ALLOCATIONS, BURST_MS.early);
+    const fits = this.#fits(bytes, FOR_ALLOCATIONS, this.#mayCollectEarly());
     if (fits !== undefined) return fits;
     if (this.#fractionWith(bytes) <= UNMEASURED_MAX) return true;
-    return !isOptional && this.#fits(bytes, FOR_ALLOCATIONS, BURST_MS.lastResort) === true;
+    return (
+      !isOptional &&
+      this.#fits(bytes, FOR_ALLOCATIONS, this.#mayCollect(BURST_MS.lastResort)) === true
+    );
   }
 
   isExhausted(isUrgent = false): boolean | undefined {
@@ -91,14 +99,18 @@ export class V8HeapGauge implements HeapGauge {
     if (isUrgent && !isOverflowing) return false;
     if (performance.now() < this.#exhaustedUntilMs) return true;
     if (fraction <= FOR_RUNNING.collectAbove) return false;
-    const fits = this.#fits(0, FOR_RUNNING, isOverflowing ? BURST_MS.overflow : BURST_MS.running);
+    this.#graceEndMs ??= performance.now() + GRACE_MS;
+    if (!isOverflowing && performance.now() < this.#graceEndMs) return undefined;
+    const burstMs = isOverflowing ? BURST_MS.overflow : BURST_MS.running;
+    const fits = this.#fits(0, FOR_RUNNING, this.#mayCollect(burstMs));
+    if (fits === true) this.#graceEndMs = undefined;
     if (fits === false) this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
     return fits === undefined ? undefined : !fits;
   }
 
   isTight(): boolean {
     if (this.#fractionWith(0) <= FOR_SPILLABLE.collectAbove) return false;
-    if (performance.now() < this.#tightUntilMs || !this.#mayCollect(BURST_MS.early)) return true;
+    if (performance.now() < this.#tightUntilMs || !this.#mayCollectEarly()) return true;
     this.#collect();
     if (this.#fractionWith(0) <= FOR_SPILLABLE.refuseAbove) return false;
     this.#tightUntilMs = performance.now() + TIGHT_MS;
@@ -109,10 +121,10 @@ export class V8HeapGauge implements HeapGauge {
   #fits(
     bytes: number,
     { collectAbove, refuseAbove }: Thresholds,
-    burstMs: number,
+    mayCollect: boolean,
   ): boolean | undefined {
     if (this.#fractionWith(bytes) <= collectAbove) return true;
-    if (!this.#mayCollect(burstMs)) return undefined;
+    if (!mayCollect) return undefined;
     this.#collect();
     for (const fraction of KEPT_FRACTIONS) {
       if (this.#fractionWith(bytes) <= refuseAbove) return true;
@@ -130,10 +142,15 @@ export class V8HeapGauge implements HeapGauge {
 
   #noteUse(fraction: number): void {
     const nowMs = performance.now();
+    if (fraction <= FOR_RUNNING.collectAbove) this.#graceEndMs = undefined;
     if (fraction > FOR_SPILLABLE.collectAbove) this.#crowdedUntilMs = nowMs + CROWDED_MS;
     if (this.#isCrowded === nowMs < this.#crowdedUntilMs) return;
     this.#isCrowded = !this.#isCrowded;
     this.#users?.onCrowding(this.#isCrowded);
+  }
+
+  #mayCollectEarly(): boolean {
+    return !this.#isCrowded && this.#mayCollect(BURST_MS.early);
   }
 
   #mayCollect(burstMs: number): boolean {
