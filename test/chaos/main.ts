@@ -30,7 +30,7 @@ import { NetworkScenario } from './network.ts';
 import type { Options } from './options.ts';
 import { readOptions } from './options.ts';
 import { Overload } from './overload/overload.ts';
-import { inPrivateNetwork } from './private-network.ts';
+import { inPrivateNetwork, withSmallSockets } from './private-network.ts';
 import type { Stage } from './stage.ts';
 import { PREVIOUS_RELEASE } from './upgrade.ts';
 
@@ -173,4 +173,7 @@ function print(text: string): void {
 
 const options = readOptions();
 const play = (): Promise<number> => new Chaos(options).run();
-process.exitCode = await (options.scenario === 'network' ? inPrivateNetwork(play) : play());
+if (options.scenario === 'network') process.exitCode = await inPrivateNetwork(play);
+else if (options.scenario === 'overload' && !options.isShort)
+  process.exitCode = await withSmallSockets(play);
+else process.exitCode = await play();

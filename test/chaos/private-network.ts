@@ -1,6 +1,7 @@
 /** Moves a chaos run into a network namespace of its own, so that it cannot touch the machine's network. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import fs from 'node:fs';
 import os from 'node:os';
 import process from 'node:process';
 import { NO_NAMESPACES, privateNetworkCommand } from '../hosts/host-network.ts';
@@ -21,4 +22,17 @@ export async function inPrivateNetwork(play: () => Promise<number>): Promise<num
   });
   const [code] = (await once(child, 'exit')) as [number | null];
   return code ?? 1;
+}
+
+/**
+ * Like `inPrivateNetwork`, with a loopback interface whose sockets have small buffers. With Linux's default sizes, a
+ * thousand paused connections take gigabytes of TCP memory, whose limit all programs of the machine share.
+ */
+export function withSmallSockets(play: () => Promise<number>): Promise<number> {
+  return inPrivateNetwork(() => {
+    execFileSync('ip', ['link', 'set', 'lo', 'up']);
+    for (const name of ['tcp_rmem', 'tcp_wmem'])
+      fs.writeFileSync(`/proc/sys/net/ipv4/${name}`, '4096 131072 262144');
+    return play();
+  });
 }
