@@ -31,8 +31,9 @@ export async function inPrivateNetwork(play: () => Promise<number>): Promise<num
 export function withSmallSockets(play: () => Promise<number>): Promise<number> {
   return inPrivateNetwork(() => {
     execFileSync('ip', ['link', 'set', 'lo', 'up']);
-    for (const name of ['tcp_rmem', 'tcp_wmem'])
-      fs.writeFileSync(`/proc/sys/net/ipv4/${name}`, '4096 131072 262144');
+    // Smaller ones would slow down the links between the nodes, which read up to 2 MiB in an event-loop iteration.
+    fs.writeFileSync('/proc/sys/net/ipv4/tcp_rmem', `4096 131072 ${3 << 20}`);
+    fs.writeFileSync('/proc/sys/net/ipv4/tcp_wmem', `4096 16384 ${1 << 20}`);
     return play();
   });
 }

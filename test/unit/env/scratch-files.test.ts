@@ -4,6 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
+import { collector } from '../../../base/env/node/heap/collector.ts';
 import { LACKS } from '../../support/systems.ts';
 import { until } from '../../support/process-cluster.ts';
 
@@ -32,6 +33,23 @@ describe('scratch files', () => {
     one.close();
     other.close();
     await until('no entries', async () => (await fs.readdir(own)).length === 0);
+  });
+
+  it.runIf(process.platform === 'linux')('close a file that its owner has dropped', async () => {
+    const isOpen = async (): Promise<boolean> => {
+      const links = (await fs.readdir('/proc/self/fd')).map((fd) =>
+        fs.readlink(`/proc/self/fd/${fd}`).catch(() => ''),
+      );
+      return (await Promise.all(links)).some((link) => link.startsWith(directory));
+    };
+    await (async () => {
+      const file = new NodeScratchFiles(directory).open();
+      file.append(Buffer.alloc(100_000));
+      await file.read(0, 1);
+      expect(await isOpen()).toBe(true);
+      await file.read(0, 1);
+    })();
+    await until('a closed file', async () => (collector()(), !(await isOpen())));
   });
 
   it('keep a single small chunk in memory', async () => {

@@ -23,6 +23,11 @@ const UNWRITTEN_BYTES_MAX = 8 << 10;
 const FREE_SHARE_MIN = 0.1;
 const FREE_BYTES_ENOUGH = 2 ** 30;
 
+/** Node.js ends the process when it collects an open handle. A file that its owner has dropped must not stop a node. */
+const dropped = new FinalizationRegistry((opened: Promise<fs.promises.FileHandle>) => {
+  closeHandle(opened).catch(() => undefined);
+});
+
 export class NodeScratchFiles implements ScratchFiles {
   readonly #directory: string;
   readonly #isEnough: (directory: string) => Promise<boolean>;
@@ -170,8 +175,10 @@ class NodeScratchFile implements ScratchFile {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const close = async (): Promise<void> =>
-      (await this.#opened)?.close().finally(() => descriptors().giveBack('scratch'));
+    const close = (): Promise<void> => {
+      dropped.unregister(this);
+      return closeHandle(this.#opened);
+    };
     this.#written.then(close, close).catch(() => undefined);
   }
 
@@ -179,7 +186,11 @@ class NodeScratchFile implements ScratchFile {
     // The file was closed, so the data will never be read.
     if (this.#isClosed) return;
     await this.#owner.check(bytes.length);
-    const handle = await (this.#opened ??= openUnlinked(this.#name));
+    if (this.#opened === undefined) {
+      this.#opened = openUnlinked(this.#name);
+      dropped.register(this, this.#opened, this);
+    }
+    const handle = await this.#opened;
     for (let done = 0; done < bytes.length;) {
       const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, offset + done);
       done += bytesWritten;
@@ -206,6 +217,10 @@ async function openUnlinked(name: string): Promise<fs.promises.FileHandle> {
     await handle?.close();
     throw error;
   }
+}
+
+async function closeHandle(opened: Promise<fs.promises.FileHandle> | undefined): Promise<void> {
+  await (await opened)?.close().finally(() => descriptors().giveBack('scratch'));
 }
 
 function scratchError(error: unknown): ScratchError {
