@@ -42,7 +42,8 @@ export class PageStore {
     const { memoryBytes, shared, reservedBytes = 0, scratch } = this.#spill;
     const bytes = page.encode();
     const fits = this.#keptBytes < memoryBytes && (shared?.freeBytes ?? Infinity) > reservedBytes;
-    if (scratch === undefined || fits) {
+    // Nothing would close a file that was opened after the transaction's end.
+    if (scratch === undefined || fits || this.#isClosed) {
       this.#keptBytes += bytes.length;
       if (shared !== undefined && !this.#isClosed) shared.freeBytes -= bytes.length;
       const copy = WritePage.decode(bytes, page.count);
