@@ -6,11 +6,6 @@ import { packageRoot } from '../../app/host/package.ts';
 
 modules.setSourceMapsSupport(true, { ...modules.getSourceMapsSupport(), nodeModules: true });
 
-// Node reads the stack of every failed write to a socket. The first mapped stack costs half a second and 25 MiB.
-const mappedStack = Error.prepareStackTrace.bind(Error);
-Error.prepareStackTrace = (error, frames): unknown =>
-  (error as NodeJS.ErrnoException).syscall === 'write' ? String(error) : mappedStack(error, frames);
-
 // Cached code would make the coverage of the user's own modules imprecise.
 if (process.env['NODE_V8_COVERAGE'] === undefined) {
   // Node's default is the shared temporary directory, where another user could plant code.

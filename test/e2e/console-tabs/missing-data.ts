@@ -25,8 +25,8 @@ export function testMissingData(shared: () => SharedConsole): void {
     expect(await tab.page.locator('main > :not([hidden])').innerText()).not.toContain('private');
     await tab.go('Statements');
     for (const list of ['Statements', 'Suggested indexes'])
-      await tab
-        .panel(list)
+      await tab.page
+        .getByRole('region', { name: list, exact: true })
         .locator('.empty', { hasText: /^Hidden: / })
         .waitFor();
     await tab.go('Backups');

@@ -99,6 +99,7 @@ import { SHORTAGE_WAITS, isShortage } from '../../../../base/env/node/shortage.t
 import { descriptors } from '../../../../base/env/node/descriptors.ts';
 import { PROCESS_CACHES } from '../../../../base/cache/process-cache.ts';
 import { V8HeapGauge } from '../../../../base/env/node/heap/v8-heap-gauge.ts';
+import { omitStacksOfWrites } from './write-stacks.ts';
 import { installHeapGauge } from '../../../../base/heap-gauge.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
@@ -122,6 +123,7 @@ export interface NodeProcess {
 /** Runs the node, and resolves with the exit code after shutdown. */
 export async function runNode(started: NodeProcess): Promise<number> {
   letHeapGrow();
+  omitStacksOfWrites();
   const { config, dir, service } = started;
   const counters = new Counters();
   const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters);
