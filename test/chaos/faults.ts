@@ -1,6 +1,7 @@
 /** The faults that `npm run chaos` injects into a cluster of real processes. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { must } from '../../base/assert.ts';
+import { RESTART_AFTER_SHORTAGE } from '../../src/app/host/process/exit-codes.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { damageFile } from './damage.ts';
 import type { Machines } from './machines.ts';
@@ -210,6 +211,8 @@ function limiting(
   const before = execFileSync('prlimit', query, { encoding: 'utf8' }).trim();
   const begin = (): void => void execFileSync('prlimit', [...target, `${limit}=1:`]);
   const repair = (): void => {
+    // A compaction that has failed meanwhile ends the node only at its next write, which can follow its recovery.
+    cluster.restartOnExit(id, RESTART_AFTER_SHORTAGE);
     if (cluster.isRunning(id)) spawnSync('prlimit', [...target, `${limit}=${before}:`]);
   };
   return breaking(cluster, id, words, begin, repair);

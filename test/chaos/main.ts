@@ -177,3 +177,5 @@ if (options.scenario === 'network') process.exitCode = await inPrivateNetwork(pl
 else if (options.scenario === 'overload' && !options.isShort)
   process.exitCode = await withSmallSockets(play);
 else process.exitCode = await play();
+// After a failure, some clients may still be retrying.
+process.exit();

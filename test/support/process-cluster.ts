@@ -296,6 +296,13 @@ export class ProcessCluster {
     await running?.exit;
   }
 
+  /** Starts the node again if its current process ever exits with this code, as a supervisor would. */
+  restartOnExit(id: number, exitCode: number): void {
+    this.#running.get(id)?.child.once('exit', (code) => {
+      if (code === exitCode && !this.#isStopped && !this.isRunning(id)) this.startNode(id);
+    });
+  }
+
   /** Empties the data directory of a stopped node. */
   loseData(id: number): void {
     const { dir } = this.node(id);
