@@ -84,7 +84,8 @@ export class RequestQueue {
 
   /** Returns whether a request may start now. If not, the caller must `add` it. */
   admits(): boolean {
-    this.#env.scheduler.runQueue?.noteShortRequest();
+    const { runQueue } = this.#env.scheduler;
+    if (runQueue !== undefined) runQueue.shortRequests++;
     return (
       this.#env.scheduler.isPunctual === true ||
       (this.#size === 0 && this.#hasBudget() && !this.#isHeapFull)
