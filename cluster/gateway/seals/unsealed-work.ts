@@ -120,9 +120,13 @@ export class SealedSoFar {
     );
     for (const { range, work } of parts) {
       const hasAll = spanCovers(range, TABLES_SPAN);
-      work.fences = hasAll ? read : read.filter((id) => hasTable(range, id));
-      work.wholeRows = hasAll ? whole : whole.filter((id) => hasTable(range, id));
-      work.planned = hasAll ? planned : planned.filter(({ tableId }) => hasTable(range, tableId));
+      work.fences = hasAll || read.length === 0 ? read : read.filter((id) => hasTable(range, id));
+      work.wholeRows =
+        hasAll || whole.length === 0 ? whole : whole.filter((id) => hasTable(range, id));
+      work.planned =
+        hasAll || planned.length === 0
+          ? planned
+          : planned.filter(({ tableId }) => hasTable(range, tableId));
     }
   }
 
