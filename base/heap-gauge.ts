@@ -25,6 +25,9 @@ export interface HeapGauge {
   isTight?(): boolean;
 }
 
+/** The gauge refuses an allocation that would fill more than this share of the heap. */
+export const ALLOCATED_SHARE_MAX = 0.72;
+
 /** The gauge is read only once per this many requested bytes, so that a small request costs one addition. */
 const CHECK_EVERY_BYTES = threshold('heap-gauge.CHECK_EVERY_BYTES', 1 << 20, 1000);
 

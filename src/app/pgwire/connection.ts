@@ -100,7 +100,7 @@ export class Connection {
   #timeouts: ClientTimeouts | undefined;
   #isHandling = false;
   #isPaused = false;
-  /** The Bind messages since the last Sync. */
+  /** The Bind messages since the last Sync or Query. */
   #bindCount = 0;
   /** True while the message being handled, such as a `COPY`, is waiting for more input. */
   #isInputWanted = false;
@@ -477,6 +477,7 @@ export class Connection {
   }
 
   #onQuery(text: string, session: Session): MaybePromise<void> {
+    this.#bindCount = 0;
     this.#sink.useSimpleProtocol(session);
     let done: MaybePromise<void>;
     try {

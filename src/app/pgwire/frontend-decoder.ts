@@ -14,7 +14,7 @@ import { protocolOf } from '../../../base/wrong-port.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import { UTF8, decodeUtf8 } from '../../../sql/types/text/encoding.ts';
-import { heapHasRoomFor, heapSizeBytes } from '../../../base/heap-gauge.ts';
+import { ALLOCATED_SHARE_MAX, heapHasRoomFor, heapSizeBytes } from '../../../base/heap-gauge.ts';
 import { allocationFailure } from '../../../sql/errors/out-of-memory.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -91,8 +91,8 @@ const STARTUP_BYTES_MAX = 10_000;
 /** Size limit of a SASL message during password authentication. */
 const SASL_BYTES_MAX = 1024;
 export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
-/** A message needs twice its size, and the heap gauge refuses all allocations above 72%. */
-const MESSAGE_HEAP_FRACTION = 0.36;
+/** A message needs twice its size. */
+const MESSAGE_HEAP_FRACTION = ALLOCATED_SHARE_MAX / 2;
 /** The chunks of a message are collected in a list if at least this much of it has yet to arrive. */
 const COLLECTED_BYTES_MIN = threshold('frontend-decoder.COLLECTED_BYTES_MIN', 64 * 1024, 1);
 

@@ -42,18 +42,21 @@ describe('scratch files', () => {
       );
       return (await Promise.all(links)).some((link) => link.startsWith(directory));
     };
+    let droppedCount = 0;
+    const scratch = new NodeScratchFiles(directory, { onDropped: () => droppedCount++ });
     await (async () => {
-      const file = new NodeScratchFiles(directory).open();
+      const file = scratch.open();
       file.append(Buffer.alloc(100_000));
       await file.read(0, 1);
       expect(await isOpen()).toBe(true);
       await file.read(0, 1);
     })();
     await until('a closed file', async () => (collector()(), !(await isOpen())));
+    expect(droppedCount).toBe(1);
   });
 
   it('keep a single small chunk in memory', async () => {
-    const file = new NodeScratchFiles(directory, () => Promise.resolve(false)).open();
+    const file = new NodeScratchFiles(directory, { isEnough: () => Promise.resolve(false) }).open();
     file.append(Buffer.from('little'));
     expect(Buffer.from(await file.read(1, 2)).toString()).toBe('it');
     await expect(file.read(1, 6)).rejects.toMatchObject({ code: 'scratch_io' });
@@ -75,7 +78,7 @@ describe('scratch files', () => {
 
   it("fail with scratch_full rather than use the database's free space", async () => {
     let hasRoom = true;
-    const scratch = new NodeScratchFiles(directory, () => Promise.resolve(hasRoom));
+    const scratch = new NodeScratchFiles(directory, { isEnough: () => Promise.resolve(hasRoom) });
     const file = scratch.open();
     file.append(Buffer.from('fits'));
     await file.read(0, 4);

@@ -24,22 +24,31 @@ const FREE_SHARE_MIN = 0.1;
 const FREE_BYTES_ENOUGH = 2 ** 30;
 
 /** Node.js ends the process when it collects an open handle. A file that its owner has dropped must not stop a node. */
-const dropped = new FinalizationRegistry((opened: Promise<fs.promises.FileHandle>) => {
-  closeHandle(opened).catch(() => undefined);
-});
+const dropped = new FinalizationRegistry((close: () => void) => close());
+
+interface ScratchOptions {
+  readonly isEnough?: (directory: string) => Promise<boolean>;
+  /** Called when a file was collected before it was closed, which is a bug in its owner. */
+  readonly onDropped?: () => void;
+}
 
 export class NodeScratchFiles implements ScratchFiles {
   readonly #directory: string;
   readonly #isEnough: (directory: string) => Promise<boolean>;
+  readonly #onDropped: (() => void) | undefined;
   #count = 0;
   #unchecked = CHECK_BYTES;
   #waitingBytes = 0;
   #waiters: (() => void)[] = [];
 
   /** Empties the directory, so no other process may be using it. */
-  constructor(directory: string, isEnough = hasEnoughFreeSpace) {
+  constructor(
+    directory: string,
+    { isEnough = hasEnoughFreeSpace, onDropped }: ScratchOptions = {},
+  ) {
     this.#directory = directory;
     this.#isEnough = isEnough;
+    this.#onDropped = onDropped;
     fs.rmSync(directory, { recursive: true, force: true });
     fs.mkdirSync(directory, { recursive: true });
   }
@@ -51,6 +60,7 @@ export class NodeScratchFiles implements ScratchFiles {
         this.#waitingBytes += bytes;
       },
       check: (bytes) => this.#check(bytes),
+      onDropped: this.#onDropped,
       end: (bytes) => {
         this.#waitingBytes -= bytes;
         if (this.#waitingBytes > WAITING_BYTES_MAX) return;
@@ -83,6 +93,7 @@ interface Owner {
   begin(bytes: number): void;
   check(bytes: number): Promise<void>;
   end(bytes: number): void;
+  readonly onDropped: (() => void) | undefined;
 }
 
 class NodeScratchFile implements ScratchFile {
@@ -188,7 +199,7 @@ class NodeScratchFile implements ScratchFile {
     await this.#owner.check(bytes.length);
     if (this.#opened === undefined) {
       this.#opened = openUnlinked(this.#name);
-      dropped.register(this, this.#opened, this);
+      dropped.register(this, closerOfDropped(this.#opened, this.#owner), this);
     }
     const handle = await this.#opened;
     for (let done = 0; done < bytes.length;) {
@@ -217,6 +228,14 @@ async function openUnlinked(name: string): Promise<fs.promises.FileHandle> {
     await handle?.close();
     throw error;
   }
+}
+
+/** The result must not refer to the file, or that would never be collected. */
+function closerOfDropped(opened: Promise<fs.promises.FileHandle>, owner: Owner): () => void {
+  return () => {
+    owner.onDropped?.();
+    closeHandle(opened).catch(() => undefined);
+  };
 }
 
 async function closeHandle(opened: Promise<fs.promises.FileHandle> | undefined): Promise<void> {

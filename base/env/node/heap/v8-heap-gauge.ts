@@ -9,6 +9,7 @@
 import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
 import type { HeapGauge } from '../../../heap-gauge.ts';
+import { ALLOCATED_SHARE_MAX } from '../../../heap-gauge.ts';
 import { collector } from './collector.ts';
 import type { CacheMemory } from '../../../cache/cache-memory.ts';
 
@@ -21,7 +22,7 @@ interface Thresholds {
 const FOR_SPILLABLE: Thresholds = { collectAbove: 0.72, refuseAbove: 0.64 };
 /** The heap counts as tight for this long, so that not every spill costs a collection. */
 const TIGHT_MS = 5000;
-const FOR_ALLOCATIONS: Thresholds = { collectAbove: 0.8, refuseAbove: 0.72 };
+const FOR_ALLOCATIONS: Thresholds = { collectAbove: 0.8, refuseAbove: ALLOCATED_SHARE_MAX };
 /** V8 may terminate the process when several collections in a row leave the heap more than 80 % full. */
 const FOR_RUNNING: Thresholds = { collectAbove: 0.86, refuseAbove: 0.78 };
 /** The heap counts as exhausted for this long, so that every statement that is filling it notices. */

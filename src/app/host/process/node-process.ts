@@ -335,7 +335,9 @@ async function openNode(
     onTimeout: () => env.counters.netLinksTimedOut++,
   };
   const stateDir = path.join(dir, 'state');
-  const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));
+  const scratch = new NodeScratchFiles(path.join(dir, 'scratch'), {
+    onDropped: () => log.warn({}, 'node: closed a scratch file that was left open'),
+  });
   const flushed = new FlushedState(stateDir, log);
   const engine = new LevelEngine(stateDir, {
     ...LEVEL_ENGINE_DEFAULTS,

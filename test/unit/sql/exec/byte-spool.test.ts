@@ -11,7 +11,7 @@ it('keeps the written blocks and the refused one', async () => {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   let checks = 0;
   const spool = new ByteSpool(
-    new NodeScratchFiles(directory, () => Promise.resolve(checks++ === 0)),
+    new NodeScratchFiles(directory, { isEnough: () => Promise.resolve(checks++ === 0) }),
     undefined,
   );
   // The last block is large enough to cause a second check of the free space.
