@@ -34,6 +34,10 @@ export const SHORTCUTS = [
   'gathered-leaders',
   /** A write to an uncontended table does not wait for its lock (TXN-34). */
   'optimistic-locks',
+  /** A statement that is a whole transaction does not wait for the locks of FOR UPDATE and SKIP LOCKED (TXN-64). */
+  'optimistic-clauses',
+  /** The version of a routine is checked at the snapshot, and not at the leader (SCHEMA-2). */
+  'snapshot-fences',
   /** After a conflict in a secondary index, a scan is validated by its conditions on the table's rows (TXN-20). */
   'predicate-reads',
   /** The schema changes of one transaction request a table's lock only once, and not for further new objects. */
@@ -44,6 +48,8 @@ export const SHORTCUTS = [
   'overlapped-claims',
   /** An advisory lock is kept in the memory of a majority instead of in a record (ADVISORY-1, ADVISORY-2). */
   'announced-locks',
+  /** A node keeps the advisory lock of such a statement for a second, and takes it again for free (ADVISORY-6). */
+  'kept-locks',
   /** A notification is not stored while no session listens (NOTIFY-1). */
   'unheard-notifications',
   /** The leader appends the notifications of a transaction that has done nothing else (NOTIFY-1). */

@@ -64,7 +64,11 @@ export const QUIET_COMMITS = 256;
 
 export function automaticMode(table: TableRecord | undefined, nowMs: number): ExplainedMode {
   if (table === undefined) return AUTOMATIC.unproven;
-  if (has(table, 'outsider', nowMs)) return AUTOMATIC.explicit;
+  return has(table, 'outsider', nowMs) ? AUTOMATIC.explicit : modeByCollisions(table, nowMs);
+}
+
+/** The mode for a statement that is retried if its lock is refused. It waits then, as explicit lockers expect. */
+export function modeByCollisions(table: TableRecord, nowMs: number): ExplainedMode {
   if (table.collisionCommits > 0) return AUTOMATIC.collision;
   const isProven = table.freeCommits >= FREE_OVERLAPS || !has(table, 'overlap', nowMs);
   return isProven && has(table, 'free', nowMs) ? AUTOMATIC.free : AUTOMATIC.unproven;

@@ -14,6 +14,7 @@ import {
   QUIET_COMMITS,
   automaticMode,
   has,
+  modeByCollisions,
 } from './contention-policy.ts';
 import type { Mechanism } from './mechanisms.ts';
 import { threshold } from '../thresholds.ts';
@@ -63,7 +64,7 @@ export class ContentionTracker {
    * that resolves when they have it or are unreachable.
    */
   onEvidence: (tables: readonly TableEvidence[]) => unknown = () => undefined;
-  /** The number of this node's open transactions that lock rows in order to write them. */
+  /** The number of this node's open transactions that lock rows. */
   openWriters = 0;
   /** How many replies that took a snapshot have reported such a transaction on another node. */
   remoteWriterSightings = 0;
@@ -122,6 +123,16 @@ export class ContentionTracker {
     return !this.#usesHistory || automaticMode(table, now).mode === 'optimistic';
   }
 
+  /** Returns whether a lone statement may go on without any of its locks in the table (TXN-64). */
+  isUncontended(tableId: number): boolean {
+    const table = this.#tables.get(tableId);
+    if (table?.setting !== undefined) return table.setting === 'optimistic';
+    if (!this.#usesHistory) return true;
+    return (
+      table !== undefined && modeByCollisions(table, this.#env.clock.wallMs()).mode === 'optimistic'
+    );
+  }
+
   /**
    * Records a reason against optimistic locks. If other nodes may be taking them in the table, returns a promise that
    * resolves when they have learned the reason.
@@ -134,20 +145,19 @@ export class ContentionTracker {
     const table = this.#table(tableId);
     if (table.setting !== undefined && this.setMode(tableId) !== undefined) return undefined;
     const now = this.#env.clock.wallMs();
-    const wasWaiting = isWaiting(table, now);
-    const wasFree = !wasWaiting && has(table, 'free', now);
+    const wasFree = !isWaiting(table, now) && has(table, 'free', now);
     let isWithdrawn: boolean;
     if (cause === 'explicit') {
       // A client that locks explicitly expects all writers to wait at their statements.
       isWithdrawn = !has(table, 'outsider', now) && (wasFree || table.collisionCommits > 0);
-      if (this.#renew(table, 'outsider')) this.#share(table, 'collision');
+      this.#renew(table, 'outsider');
     } else if (cause === 'collision') {
       isWithdrawn = wasFree;
       if (table.collisionCommits <= QUIET_COMMITS / 2) this.#share(table, 'collision');
       table.collisionCommits = QUIET_COMMITS;
     } else {
       isWithdrawn = wasFree && !has(table, 'overlap', now);
-      if (!wasWaiting) this.#renew(table, 'overlap');
+      if (table.collisionCommits === 0) this.#renew(table, 'overlap');
     }
     if (isWithdrawn) this.#withdraw(table);
     return table.withdrawal;
@@ -161,12 +171,12 @@ export class ContentionTracker {
     table.withdrawal = withdrawal;
   }
 
-  /** Records the commit of a transaction that has locked rows of the table in order to write them. */
+  /** Records the commit of a transaction that has locked rows of the table. */
   noteLocksFree(tableId: number): void {
     if (!this.#usesHistory) return;
     const table = this.#table(tableId);
     if (table.collisionCommits > 0) table.collisionCommits--;
-    table.freeCommits = isWaiting(table, this.#env.clock.wallMs()) ? 0 : table.freeCommits + 1;
+    table.freeCommits = table.collisionCommits > 0 ? 0 : table.freeCommits + 1;
     if (table.freeCommits >= FREE_COMMITS) this.#renew(table, 'free');
   }
 
@@ -211,10 +221,9 @@ export class ContentionTracker {
   }
 
   /** Evidence is renewed only when half of its time has passed, so a steady workload causes no messages. */
-  #renew(table: Table, evidence: Evidence): boolean {
-    if (has(table, evidence, this.#env.clock.wallMs() + LASTS_MS[evidence] / 2)) return false;
-    this.#share(table, evidence);
-    return true;
+  #renew(table: Table, evidence: Evidence): void {
+    if (!has(table, evidence, this.#env.clock.wallMs() + LASTS_MS[evidence] / 2))
+      this.#share(table, evidence);
   }
 
   /** Records the evidence, and sends it to the other nodes. */

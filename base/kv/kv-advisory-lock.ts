@@ -7,6 +7,7 @@
  * cannot commit once another session has acquired the lock.
  */
 import type { LockGroup } from '../lock-group.ts';
+import type { Timestamp } from '../timestamp.ts';
 import type { LockWait } from './kv-txn.ts';
 
 /**
@@ -48,13 +49,20 @@ export interface KvAdvisoryLock {
    * or `unavailable`. After a failure, the session still holds the lock in its previous mode, if any.
    */
   acquire(strength: AdvisoryLockStrength, how: AdvisoryLockWait): Promise<void>;
+  /**
+   * Acquires the lock without a message, if this node has kept it (ADVISORY-6). Returns a timestamp above which no
+   * earlier holder has committed, or undefined if `acquire` is needed. Only a commit, or `verifyAdvisoryLocks`, shows
+   * that the other nodes have not presumed this one dead.
+   */
+  retake(strength: AdvisoryLockStrength): Timestamp | undefined;
   /** Downgrades the lock from `update` to `share`. */
   downgrade(): Promise<void>;
   /**
    * Releases the lock, and resolves once other sessions can acquire it. Never rejects. A pending `acquire` fails. If a
-   * commit of its group is still undecided, it resolves at once, and the release follows that decision.
+   * commit of its group is still undecided, it resolves at once, and the release follows that decision. With
+   * `mayKeep`, the node may keep the lock for `retake`.
    */
-  release(): Promise<void>;
+  release(mayKeep?: boolean): Promise<void>;
 }
 
 export interface HeldAdvisoryLock {

@@ -162,6 +162,10 @@ export interface LockOptions {
    * the snapshot's values before the lock is granted (TXN-34).
    */
   readonly isImplicit?: boolean | undefined;
+  /** True for a locking clause, such as FOR UPDATE. A lone statement may not have to wait for its lock (TXN-64). */
+  readonly isClause?: boolean | undefined;
+  /** True for a lock of the final step, whose holders never wait. Optimistic locks need not be confirmed before it. */
+  readonly isFinal?: boolean;
   /** True if the caller may reject the rows. Their new locks are then spare until it keeps them (`KvSpareLocks`). */
   readonly isTentative?: boolean | undefined;
   /** Set if the caller has already read the rows at the snapshot. The returned values may then be missing. */
@@ -201,6 +205,11 @@ export interface TxnStatement {
   readonly willSeal?: boolean;
   /** True if the client has already sent the COMMIT that ends the statement's block. */
   readonly precedesCommit?: boolean;
+  /**
+   * True for a lone statement: one that is a whole transaction, runs for the first time, and can be retried. The session
+   * calls `confirmLocks` before it shows anything to the client, and before an effect that a retry would not undo.
+   */
+  readonly isLone?: boolean;
 }
 
 /** The statements that the client has sent after the running one, in the same transaction. */
@@ -633,6 +642,8 @@ export interface SessionTxn extends KvTxn {
    * read set for the rest of the transaction: neither `forgetReads` nor `restart` removes it.
    */
   requireRow(key: Key, table: TableFence): MaybePromise<Uint8Array | undefined>;
+  /** Returns whether the key's table has the given version at the snapshot. Adds nothing to the read set. */
+  matchesFence(fenced: FencedKey): MaybePromise<boolean>;
   /** Attributes the following reads to `statement`, which a `ReadConflict` on one of them reports back. */
   beginStatement(statement: TxnStatement): void;
   /**
@@ -647,7 +658,7 @@ export interface SessionTxn extends KvTxn {
   beginReplay(): Promise<StateBeforeReplay>;
   /**
    * Advances the snapshot to the present if all reads are still valid there (TXN-13). Otherwise returns the conflict.
-   * `to` replaces the present. It must be published, and not below the snapshot.
+   * `to` replaces the present. It must not be above this node's clock, or below the snapshot.
    */
   tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined>;
   /**
@@ -659,6 +670,15 @@ export interface SessionTxn extends KvTxn {
    * `lock`.
    */
   confirmLocks(): MaybePromise<void>;
+  /**
+   * Lets an advisory lock that needs no wait pass the optimistic locks. Returns false if they must be confirmed instead.
+   */
+  tryPassLocks(): boolean;
+  /**
+   * True if a lone statement has gone on without a lock for which any other statement would have waited (TXN-64). If that
+   * lock is refused, the transaction aborts.
+   */
+  readonly hasSkippedWait: boolean;
   /**
    * Protects all that the transaction has done, so that no conflict can fail its commit (TXN-63). It does nothing
    * without writes, unless the commit `willWrite`. Throws like `lock`, and `snapshot_moved` if a restart of the running

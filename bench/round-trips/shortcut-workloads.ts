@@ -2,6 +2,7 @@
 import type { Mechanism } from './mechanisms.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { autocommit, block, found } from '../layouts/schema.ts';
+import { jobQueueOf } from '../layouts/job-queue.ts';
 import { shopOf } from '../layouts/shop.ts';
 import { tpcbOf } from '../layouts/tpcb.ts';
 import { trackerOf } from '../layouts/tracker.ts';
@@ -26,8 +27,8 @@ function workloadOf(tables: Pick<Schema, 'setUp' | 'splits'>, transaction: Trans
 
 const SHOP = shopOf(ROWS);
 const TPCB = tpcbOf(ROWS);
-const STANDARD: readonly Workload[] = [SHOP, TPCB, trackerOf(ROWS)].flatMap((schema) =>
-  schema.transactions.map((transaction) => ({ ...transaction, schema })),
+const STANDARD: readonly Workload[] = [SHOP, TPCB, trackerOf(ROWS), jobQueueOf(ROWS)].flatMap(
+  (schema) => schema.transactions.map((transaction) => ({ ...transaction, schema })),
 );
 
 const READ_UPDATE = autocommit('read-update', 'a read and an update', async (sql, draw) => {
@@ -166,6 +167,9 @@ export const CASES: Readonly<Record<Mechanism, Cases>> = {
   'partition-fences': [['tenant'], THREE],
   'gathered-leaders': [['placed-order'], THREE],
   'optimistic-locks': [['order'], THREE],
+  'optimistic-clauses': [['job'], ONE],
+  'snapshot-fences': [['job'], ONE],
+  'kept-locks': [['job'], ONE],
   'predicate-reads': [['booking'], THREE],
   'reused-table-locks': [['migration'], THREE],
   'last-vote': [['tpcb'], THREE],

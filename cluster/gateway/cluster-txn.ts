@@ -247,6 +247,18 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     return this.#createdLocks?.confirmBefore([]);
   }
 
+  tryPassLocks(): boolean {
+    const optimistic = this.#createdLocks?.optimistic;
+    if (optimistic?.mustPrecede([], false) !== true) return true;
+    if (!optimistic.maySkipWaits) return false;
+    optimistic.skipWait();
+    return true;
+  }
+
+  get hasSkippedWait(): boolean {
+    return this.#createdLocks?.optimistic.skippedAt !== undefined;
+  }
+
   get hasMissedLockWait(): boolean {
     return (
       this.#createdLocks?.optimistic.hasFailed === true ||
@@ -779,6 +791,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   /** TXN-53: performs a wait of the commit without the locks and the disk space that unrelated transactions need. */
   async waitInCommit(wait: () => Promise<unknown>): Promise<void> {
     this.#releaseDiskRoom?.();
+    // TXN-64: a seal would take the optimistic locks without checking since when they are free.
+    if (this.hasSkippedWait) await this.confirmLocks();
     await (this.#finalStep?.suspendDuring(wait) ?? wait());
     await this.#takeDiskRoom();
   }
@@ -821,7 +835,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       this.#end('committed');
       return readTs;
     }
-    const held = this.footprint.grants.check(this.sendOptions()).then(() => {
+    const check = (): Promise<unknown> => this.footprint.grants.check(this.sendOptions());
+    const confirming = this.hasSkippedWait ? this.#locks.confirmBefore([]) : undefined;
+    const held = (confirming?.then(check) ?? check()).then(() => {
       counters.txnsReadOnly++;
       this.#end('committed', true);
       return readTs;

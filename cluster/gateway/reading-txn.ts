@@ -50,6 +50,7 @@ import { Prefetcher } from './reads/speculative-reads.ts';
 import { type LargeValue, WITH_REFERENCES } from '../../base/kv/value-references.ts';
 import { wholeValues } from '../../base/kv/whole-rows.ts';
 import { fetchLargeValues } from './reads/large-value-reads.ts';
+import { type Steps, run, wait } from '../../base/steps.ts';
 import { checkedRead } from '../../base/kv/revocations.ts';
 
 export abstract class ReadingTxn {
@@ -254,6 +255,21 @@ export abstract class ReadingTxn {
   /** Reads keys at the snapshot, with the transaction's own writes, and adds nothing to the read set. */
   peek(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
     return this.footprint.writes.overlay(keys, (missing) => this.#valuesOf(missing, table));
+  }
+
+  matchesFence({ key, table }: FencedKey): MaybePromise<boolean> {
+    return run(this.#matchesFence(key, table));
+  }
+
+  *#matchesFence(key: Key, table: TableFence): Steps<boolean> {
+    const ts = yield* wait(this.snapshot.read());
+    try {
+      yield* wait(getKeys(this, [key], { ts, fences: [table], isVersioned: false }));
+      return true;
+    } catch (error) {
+      if (error instanceof SchemaMismatch) return false;
+      throw error;
+    }
   }
 
   prefetch(keys: () => readonly FencedKey[]): MaybePromise<void> {

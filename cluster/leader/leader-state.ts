@@ -19,7 +19,8 @@ import type { Key } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
-import { ClaimMemory } from './reservations/granted-claims.ts';
+import type { RecentReleases } from './locks/recent-releases.ts';
+import type { ClaimMemory } from './reservations/granted-claims.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
 import type { Command } from '../replica/command.ts';
@@ -53,6 +54,12 @@ export interface Proposal {
   readonly done: (isApplied: boolean) => void;
 }
 
+interface LeaderHost {
+  readonly env: ReservationEnv;
+  readonly claimMemory: ClaimMemory;
+  readonly releases: RecentReleases;
+}
+
 export class LeaderState {
   readonly term: number;
   readonly pending = new PendingWrites();
@@ -60,6 +67,9 @@ export class LeaderState {
   readonly reservations: ReservationTable;
   readonly seals: SealTable;
   readonly recentBlockers: RecentBlockers;
+  readonly releases: RecentReleases;
+  /** Locks that were released before this timestamp may have had another leader, so `releases` lacks them. */
+  locksKnownTs = TS_MAX;
   readonly readLeases = new ReadLeaseTable();
   readonly guard = new LatestReadGuard();
   readonly keyLeases: KeyLeases;
@@ -124,8 +134,9 @@ export class LeaderState {
   #lateLockers: LruCache<TxnId, true> | undefined;
   openWaits: Set<LeaderWait> | undefined;
 
-  constructor(term: number, rangeId: number, env: ReservationEnv, claimMemory = new ClaimMemory()) {
+  constructor(term: number, rangeId: number, { env, claimMemory, releases }: LeaderHost) {
     this.term = term;
+    this.releases = releases;
     this.keyLeases = new KeyLeases(env);
     this.recentBlockers = new RecentBlockers(env.clock);
     this.locks = new LockTable(term, rangeId);
@@ -137,6 +148,11 @@ export class LeaderState {
   /** Releases the row locks, the seals and the reservations of a transaction that has ended. */
   release(txnId: TxnId, commitTs = TS_ZERO): void {
     if (commitTs > this.lastCommitTs) this.lastCommitTs = commitTs;
+    const { txns, spans } = this.locks.state;
+    const keys = txns.get(txnId)?.keys;
+    if (keys !== undefined) this.releases.add(keys, commitTs);
+    if (keys !== undefined && spans.count > 0 && spans.of(txnId).length > 0)
+      this.releases.addUnknown();
     this.locks.release(txnId);
     this.seals.release(txnId);
     this.reservations.release(txnId);

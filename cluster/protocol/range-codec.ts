@@ -152,7 +152,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     // `REQUEST_BODY` encodes it.
     isRestoring: LOCAL,
   },
-  tryLock: { ...OF_TXN, locks: ROW_LOCKS, isAwaited: BOOL },
+  tryLock: { ...OF_TXN, locks: ROW_LOCKS, isAwaited: BOOL, freeSince: trailing(TS) },
   revalidate: {
     ...ROUTE,
     spans: READS,
@@ -187,6 +187,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     wholeRows: tagged(1, TABLE_IDS),
     rightsTs: tagged(2, TS),
     passesSeals: tagged(3, BOOL),
+    freeSince: tagged(4, TS),
   },
   run: {
     ...COMMIT,
@@ -201,7 +202,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   resolve: { ...OF_ATTEMPT, anchor: KEY, span: SPAN, commitTs: TS },
   vote: { ...OF_ATTEMPT, anchor: KEY, span: SPAN },
   forget: { ...OF_ATTEMPT, others: optional(list(ATTEMPT_ID)), span: SPAN },
-  release: OF_TXN,
+  release: { ...OF_TXN, reportsWaiters: trailing(BOOL) },
   progress: OF_TXN,
   recordReads: { ...OF_TXN, spans: SPANS, readTs: TS },
   unlock: { ...OF_TXN, keys: KEYS, weakened: ROW_LOCKS, fences: TABLE_IDS, endsSpans: BOOL },
@@ -281,7 +282,7 @@ const READ_REPLY = {
 const YES_VOTES = { prepared: { ts: TS, isPublished: BOOL }, committed: { ts: TS, result: VALUE } };
 
 export const REPLY = union<RangeReply>(FIRST_TAG, {
-  done: {},
+  done: { hadWaiters: trailing(BOOL) },
   moved: { descriptors: plain() },
   notLeader: { leader: optional(NODE) },
   unavailable: { reason: TEXT, isBusy: BOOL },

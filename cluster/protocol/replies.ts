@@ -236,6 +236,8 @@ export interface LostReply {
 }
 export interface DoneReply {
   readonly kind: 'done';
+  /** For a release: false only if no other transaction has shared or awaited the locks. */
+  readonly hadWaiters?: boolean | undefined;
 }
 /**
  * A range's answer to commit recovery. If the range is the anchor and still knows the participants, `spans` lists them.

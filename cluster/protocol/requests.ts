@@ -159,6 +159,8 @@ export interface TryLockRequest extends Routed {
   readonly locks: readonly RowLock[];
   /** False if the gateway continues without the reply, so that its later requests can overtake this one. */
   readonly isAwaited: boolean;
+  /** TXN-64: refuses a lock that another transaction has held after this timestamp. Release 8 lacks it. */
+  readonly freeSince?: Timestamp | undefined;
 }
 
 /**
@@ -249,6 +251,8 @@ export interface PrepareRequest extends Routed {
   readonly grants: readonly LockGrant[];
   /** The locks in this range that have no grant. Each must be held by the transaction, or be free (TXN-34). */
   readonly optimisticLocks?: readonly RowLock[] | undefined;
+  /** Applies to the optimistic locks, as in `TryLockRequest`. */
+  readonly freeSince?: Timestamp | undefined;
   /** Number of parts staged for this attempt in this range. */
   readonly stagedParts: number;
   /** A key in the anchor range, the participant whose prepare record lists all participants. */
@@ -389,6 +393,8 @@ export interface ReadLeaseRequest extends Routed {
 /** Releases all of the transaction's locks, reservations and seals in this range. */
 export interface ReleaseRequest extends Routed {
   readonly kind: 'release';
+  /** Asks for `hadWaiters` in the reply. Release 8 lacks it. */
+  readonly reportsWaiters?: boolean | undefined;
   readonly txnId: TxnId;
 }
 

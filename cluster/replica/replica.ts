@@ -51,6 +51,7 @@ import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { VoterTerm } from '../../base/kv/confirmation.ts';
 import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
 import { leaderWait } from '../leader/leader-waits.ts';
+import type { RecentReleases } from '../leader/locks/recent-releases.ts';
 import { dropLocksFrom } from '../leader/locks/lock-import.ts';
 import { hasPatches, withPatches, withoutPatches } from './row-patches.ts';
 
@@ -121,6 +122,7 @@ export interface ReplicaHost {
   readonly runProgram: ProgramRunner;
   readonly decodeFilter: FilterDecoder;
   readonly claimMemory: ClaimMemory;
+  readonly releases: RecentReleases;
 }
 
 export interface ReplicaSettings {
@@ -248,7 +250,7 @@ export class Replica {
    */
   onLeader(term: number): void {
     this.onFollower();
-    const leader = new LeaderState(term, this.rangeId, this.host.env, this.host.claimMemory);
+    const leader = new LeaderState(term, this.rangeId, this.host);
     this.leaderState = leader;
     for (const record of this.state.prepared.values()) {
       leader.pending.add(this.holderOf(record));
@@ -282,6 +284,7 @@ export class Replica {
     const mayBeFrozen = this.state.merges.frozenBy > 0 || leader.hasProposed('mergeStep');
     if (!leader.hasGathered || (mayBeFrozen && !isBroken('RANGE-3'))) return;
     leader.isServing = true;
+    leader.locksKnownTs = this.host.hlc.next();
     leader.noteChange();
     this.host.env.log.info({ range: this.rangeId, term: leader.term }, 'range: serving');
   }

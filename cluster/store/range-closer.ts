@@ -2,6 +2,8 @@
  * The part of this node's replicas in opening rounds (TXN-29). It answers the rounds of other gateways, and checks the
  * replies to its own gateway's rounds against the local Raft state.
  */
+import type { Scheduler } from '../../base/env/env.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
@@ -25,6 +27,7 @@ import type { Store } from './store.ts';
 export interface RangeCloserPorts {
   readonly self: NodeId;
   readonly hlc: Hlc;
+  readonly scheduler: Pick<Scheduler, 'defer'>;
   readonly clock: Pick<QuorumClock, 'reading' | 'delegation' | 'acceptors'>;
   readonly store: Pick<Store, 'group' | 'inKeyOrder'>;
   /** Returns whether this node accepts Raft and clock messages from the peer. */
@@ -37,7 +40,9 @@ export class RangeCloser {
 
   constructor(ports: RangeCloserPorts, transport: Pick<Transport, 'register'>) {
     this.#ports = ports;
-    transport.register(MESSAGES.openSnapshot, (request, { from }) => this.#answer(from, request));
+    transport.register(MESSAGES.openSnapshot, (request, { from }) =>
+      this.#onRequest(from, request),
+    );
   }
 
   get localRanges(): readonly { readonly rangeId: RangeId }[] {
@@ -50,6 +55,22 @@ export class RangeCloser {
     const group = store.group(range);
     const isAble = group?.hasData === true && isOneOfFewVoters(group.state.descriptor, self);
     return isAble ? group.raft.leader : undefined;
+  }
+
+  /**
+   * A gateway's next round often arrives together with the acknowledgment that commits its last transaction. That entry is
+   * applied first, because reads of its keys would otherwise have to come here.
+   */
+  #onRequest(from: NodeId, request: OpeningRequest): MaybePromise<OpeningReply | undefined> {
+    const { store, scheduler } = this.#ports;
+    for (const rangeId of request.needed) {
+      const group = store.group(rangeId);
+      if (group === undefined || group.raft.commitIndex <= group.state.appliedIndex) continue;
+      return new Promise<void>((resolve) => scheduler.defer(resolve)).then(() =>
+        this.#answer(from, request),
+      );
+    }
+    return this.#answer(from, request);
   }
 
   #answer(from: NodeId, request: OpeningRequest): OpeningReply | undefined {

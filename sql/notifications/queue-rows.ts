@@ -32,7 +32,7 @@ export const POSITIONS = `${PREFIX}p` as Key;
 export const QUEUE_BYTES_MAX = 64 << 20;
 /** Overhead counted for each entry, in addition to its text. */
 const ENTRY_BYTES = 64;
-export const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
+export const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0, isFinal: true };
 
 /**
  * The queue's bounds: `tail` is the offset of the oldest entry, and `head` is the offset that the next entry will get.

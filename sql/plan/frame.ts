@@ -58,7 +58,8 @@ export function lockOptionsOf(
   isTentative = false,
 ): LockOptions {
   const { strength, wait, isImplicit } = target;
-  return { strength, wait, timeoutMs: execution.lock.timeoutMs, isImplicit, isTentative };
+  const { timeoutMs } = execution.lock;
+  return { strength, wait, timeoutMs, isImplicit, isClause: isImplicit !== true, isTentative };
 }
 
 /** Returns the frame for a row program, which has no subqueries and so needs no memo. */

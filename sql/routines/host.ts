@@ -140,6 +140,7 @@ export interface RoutineHost {
    * called inside an evaluation, because it may wait.
    */
   writeBuffered(): void;
+  /** Must be called inside an evaluation. */
   notice(notice: Notice): void;
   /** Waits while the client is slow to read its notices. Must be called inside an evaluation. */
   waitForClient?(): void;

@@ -322,6 +322,7 @@ describe('TXN-29', () => {
       hlc,
       clock,
       store,
+      scheduler: { defer: () => undefined },
       accepts: () => true,
       contention: { openWriters: 0 },
     };

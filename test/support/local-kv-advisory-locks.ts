@@ -55,6 +55,10 @@ export class LocalAdvisoryLock implements KvAdvisoryLock, LockOwner {
     return Promise.resolve();
   }
 
+  retake(): undefined {
+    // No lock is kept.
+  }
+
   release(): Promise<void> {
     this.#store.holds.delete(this);
     this.#store.locks.releaseAll(this);

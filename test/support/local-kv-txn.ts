@@ -399,6 +399,17 @@ export class LocalTxn implements SessionTxn, LockOwner {
     // It has no seals.
   }
 
+  readonly hasSkippedWait = false;
+
+  /** The caller then checks the newest version. */
+  matchesFence(): boolean {
+    return false;
+  }
+
+  tryPassLocks(): boolean {
+    return true;
+  }
+
   confirmLocks(): void {
     // No lock is optimistic.
   }

@@ -14,6 +14,7 @@ import type { Command } from '../../cluster/replica/command.ts';
 import { encodeCommand } from '../../cluster/replica/command.ts';
 import { RangeState } from '../../cluster/replica/range-state.ts';
 import { VersionAges } from '../../cluster/replica/age-marks.ts';
+import { RecentReleases } from '../../cluster/leader/locks/recent-releases.ts';
 import { ClaimMemory } from '../../cluster/leader/reservations/granted-claims.ts';
 import { Replica } from '../../cluster/replica/replica.ts';
 import { Counters } from '../../base/counters.ts';
@@ -121,6 +122,7 @@ export class ReplicaBench {
         isDiskNearlyFull: () => false,
         runProgram: () => false,
         claimMemory: new ClaimMemory(),
+        releases: new RecentReleases(this.hlc),
         decodeFilter: () => undefined,
         recover: (attemptId) => this.recovered.push(attemptId),
         announcePrepare: () => undefined,

@@ -25,6 +25,8 @@ type Txn = TxnContext<'self' | 'clock' | 'router' | 'replicas' | 'openingRounds'
 /** A read or lock request that can travel before the transaction has a snapshot. */
 export interface FirstRequest<Reply> {
   readonly kind: Exclude<FirstAccess['request'], 'none' | 'several'>;
+  /** True if transactions that begin with such a lock go on to read other rows. */
+  readonly expectsReads?: boolean;
   /** With the gateway's clock `reading`, the leader may let the request double as the gather. */
   send(reading: Timestamp | undefined): MaybePromise<Reply>;
   /** An `unusable` reply only has to be requested again. An `outdated` one also rules out the gather beside it. */
@@ -89,6 +91,7 @@ export class AccessExecutor {
       clock: clock.isCrowded ? 'crowded' : clock.hasRounds ? 'shared' : 'idle',
       expectsRemoteReads:
         this.rounds?.forecast.isAnyLikely ?? openingRounds.expectsRemoteReads(first?.rangeId),
+      expectsReadsAfterLock: request?.expectsReads === true,
       expectsEarlySuccess: openingRounds.early.admits(clock),
       expectsOpenRanges: isOnlyRange && openingRounds.areRangesLeftOpen,
     };
@@ -97,7 +100,7 @@ export class AccessExecutor {
     if (snapshot === 'opening round')
       return must(this.rounds).open(waitsFor === 'closing' ? rangeId : undefined);
     if (snapshot === undefined || snapshot === 'clock round') return undefined;
-    return this.#send(must(request), snapshot);
+    return this.#send(must(request), snapshot, waitsFor === 'closing' ? rangeId : undefined);
   }
 
   /** Returns the present, by a clock round: the snapshot of a plan that has no other, or the target of a move. */
@@ -109,6 +112,7 @@ export class AccessExecutor {
   #send<Reply>(
     request: FirstRequest<Reply>,
     snapshot: 'request' | 'both' | 'clock and request',
+    closed: RangeId | undefined,
   ): MaybePromise<Timestamp | undefined> {
     const hasRound = snapshot !== 'request';
     const isEarlyRead = hasRound && request.kind !== 'lock';
@@ -116,7 +120,8 @@ export class AccessExecutor {
     if (reading === undefined && !isEarlyRead) return undefined;
     if (!hasRound)
       return thenMaybe(request.send(reading), (reply) => this.#accept(request, reply, undefined));
-    const round = snapshot === 'both' ? must(this.rounds).open() : Promise.resolve(this.gather());
+    const round =
+      snapshot === 'both' ? must(this.rounds).open(closed) : Promise.resolve(this.gather());
     const sent = (async () => request.send(reading))();
     // A lock request must not outlive its call, even if the round fails.
     const both = isEarlyRead ? Promise.all([sent, round]) : allEnded([sent, round]);

@@ -36,7 +36,7 @@ interface Forecasts {
 }
 
 /** The access that takes the snapshot. */
-export interface FirstAccess extends Layout, Omit<Forecasts, 'expectsReadsAfterLock'> {
+export interface FirstAccess extends Layout, Forecasts {
   readonly kind: 'first';
   /** `none` needs only a snapshot. `several` reads the range and others. */
   readonly request: 'none' | 'several' | 'read' | 'lock';
@@ -72,6 +72,12 @@ export interface WriteAccess
   readonly needsLeader: boolean;
 }
 
+/** A lock of a lone statement that may skip its wait (TXN-64). */
+interface LoneLockAccess {
+  readonly kind: 'lone lock';
+  readonly isClosed: boolean;
+}
+
 /** The further rows that a statement is going to read, while its first access takes the snapshot (prefetch.ts). */
 interface PrefetchAccess extends Pick<Layout, 'isOnlyRange' | 'hasRounds'> {
   readonly kind: 'prefetch';
@@ -83,7 +89,13 @@ interface PresumedAccess {
   readonly nodeCount: number;
 }
 
-export type Access = FirstAccess | ReadAccess | WriteAccess | PrefetchAccess | PresumedAccess;
+export type Access =
+  | FirstAccess
+  | ReadAccess
+  | WriteAccess
+  | LoneLockAccess
+  | PrefetchAccess
+  | PresumedAccess;
 
 export interface AccessPlan {
   /**
@@ -153,6 +165,12 @@ export const PLANS = {
     snapshot: 'both',
     trains: 'leaders',
   }),
+  lockBesideClosing: plan('further reads are expected', {
+    ...LOCKING,
+    snapshot: 'both',
+    waitsFor: 'closing',
+    trains: 'leaders',
+  }),
   earlyLock: plan('the leader and this node are no majority', {
     ...LOCKING,
     ...EARLY,
@@ -178,6 +196,7 @@ export const PLANS = {
   remoteRead: plan('no local replica can serve the read', { readsAt: 'leader', trains: 'leaders' }),
 
   optimistic: plan('the concurrency mode allows optimistic locks', {}),
+  skippedWait: plan('the statement can run again, and recent locks were free', {}),
   lockBesideReads: plan('the locks travel beside the first read', { waitsFor: 'locks' }),
   lockBeforeReads: plan('further reads are expected', { waitsFor: 'locks', trains: 'first lock' }),
   lockAndRead: plan('one request can lock, read and gather', { ...LOCKING, trains: 'first lock' }),
@@ -196,6 +215,7 @@ export function planAccess(access: Access): AccessPlan {
   if (access.kind === 'read')
     return access.isLed && access.closure !== 'past' ? PLANS.ledRead : READS[access.closure];
   if (access.kind === 'write') return planWrite(access);
+  if (access.kind === 'lone lock') return access.isClosed ? PLANS.skippedWait : PLANS.lockForValues;
   if (access.kind === 'prefetch')
     return access.hasRounds && !access.isOnlyRange ? PLANS.earlyPrefetch : PLANS.noPrefetch;
   if (access.kind === 'presumed')
@@ -240,7 +260,11 @@ function planFirstRead(access: FirstAccess): AccessPlan {
 function planFirstLock(access: FirstAccess): AccessPlan {
   if (access.leader !== 'remote') return PLANS.lockAfterSnapshot;
   if (access.isMajority) {
-    if (!access.hasRounds || access.isOnlyRange) return PLANS.lockAsGather;
+    if (!access.hasRounds) return PLANS.lockAsGather;
+    if (access.isOnlyRange) {
+      const isRoundUseful = access.expectsReadsAfterLock && access.replica === 'follower';
+      return isRoundUseful ? PLANS.lockBesideClosing : PLANS.lockAsGather;
+    }
     return access.expectsRemoteReads ? PLANS.lockBesideRound : PLANS.onlyLock;
   }
   if (!access.hasRounds) return PLANS.lockAfterSnapshot;

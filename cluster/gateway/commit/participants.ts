@@ -10,7 +10,7 @@ import {
   spanContains,
   spansOverlap,
 } from '../../../base/span.ts';
-import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
+import { type Timestamp, TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
 import { appended, filtered } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { PrepareRequest, RowLock, Unrouted } from '../../protocol/requests.ts';
@@ -134,11 +134,12 @@ export class Participants {
   }
 
   /** Makes each participant check the locks in its range. A lock alone adds no participant. */
-  addLocks(locks: readonly RowLock[]): void {
+  addLocks(locks: readonly RowLock[], freeSince?: Timestamp): void {
     for (let i = 0; i < this.list.length; i++) {
       const { range, prepare } = this.list[i] as Participant;
       const here = filtered(locks, ({ key }) => spanContains(range, key));
       prepare.optimisticLocks = prepare.optimisticLocks?.concat(here) ?? here;
+      prepare.freeSince ??= freeSince;
     }
   }
 
@@ -176,6 +177,7 @@ export class Participants {
       wholeRows: footprint.reads.wholeRows(),
       rightsTs: undefined,
       passesSeals: this.#plan.passesSeals || undefined,
+      freeSince: undefined,
     };
     const participant = { range, prepare };
     if (this.list.length > 0) (this.#others ??= new Map()).set(range, participant);

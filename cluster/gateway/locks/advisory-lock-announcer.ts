@@ -27,6 +27,7 @@ import { partitionedError } from './advisory-lock-monitor.ts';
 import type { AdvisoryLockRecords, Claim } from './advisory-lock-records.ts';
 import { AdvisoryLockWitness } from './advisory-lock-witness.ts';
 import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
+import { type KeptLock, KeptLocks } from './kept-locks.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 type Services = Pick<
@@ -67,11 +68,17 @@ interface Registration {
 }
 
 export interface Announcement extends AnnouncedLock {
+  /** The owner. A kept announcement passes to the next one. */
+  txnId: TxnId;
+  processId: number;
   readonly registration: Registration;
   /** It can only be weakened, so what the witnesses have stays sufficient. */
   strength: AdvisoryLockStrength;
-  /** An `early` one travels beside its lock table request. It excludes nothing, and a conflicting lock withdraws it. */
-  state: 'early' | 'checking' | 'held' | 'withdrawn';
+  /**
+   * An `early` one travels beside its lock table request, and a `kept` one outlasts its lock (kept-locks.ts). They exclude
+   * nothing, and a conflicting lock withdraws them.
+   */
+  state: 'early' | 'checking' | 'held' | 'kept' | 'withdrawn';
   /** The suspects that a majority has named, or undefined if no majority has replied. */
   round: Promise<ReadonlySet<TxnId> | undefined> | undefined;
 }
@@ -80,6 +87,7 @@ export class AdvisoryLockAnnouncer {
   readonly #services: Services;
   readonly #records: AdvisoryLockRecords;
   readonly witness: AdvisoryLockWitness;
+  readonly kept: KeptLocks<Announcement>;
   #registration: Registration | undefined;
   #registering: Promise<void> | undefined;
   /** The ended registrations whose records are being removed. */
@@ -89,6 +97,7 @@ export class AdvisoryLockAnnouncer {
     this.#services = services;
     this.#records = records;
     this.witness = new AdvisoryLockWitness(services, records);
+    this.kept = new KeptLocks(services.env, (announcement) => this.withdraw(announcement));
     services.transport.register(MESSAGES.holdRivals, (body) => this.#rivalsHere(body));
     services.transport.register(MESSAGES.holdList, (id) => this.#locksKnownHere(id));
     services.transport.register(MESSAGES.holdStopping, (_, { from }) => this.#onStopping(from));
@@ -140,6 +149,28 @@ export class AdvisoryLockAnnouncer {
       if (isHeld) announcement.state = 'held';
       else this.withdraw(announcement);
     }
+  }
+
+  /** Returns whether a session on this node owns a conflicting lock. */
+  isHeldHere(claim: Claim): boolean {
+    const others = this.#registration?.locks.conflicting(claim);
+    return others?.some(({ state }) => state === 'held') === true;
+  }
+
+  /** ADVISORY-6: makes the claim the owner of a kept announcement. */
+  retake({ name, strength, txnId, processId }: Claim): KeptLock<Announcement> | undefined {
+    const kept = this.kept.take(name);
+    if (kept === undefined) return undefined;
+    const { announcement } = kept;
+    const isKept = announcement.state === 'kept' || isBroken('ADVISORY-6');
+    const isCurrent = announcement.registration === this.#registration;
+    if (!isKept || !isCurrent || announcement.strength !== strength) {
+      this.withdraw(announcement);
+      return undefined;
+    }
+    Object.assign(announcement, { state: 'held', txnId, processId });
+    announcement.registration.idleMs = 0;
+    return kept;
   }
 
   /** ADVISORY-2: returns whether the lock needs a record too. */
@@ -270,7 +301,9 @@ export class AdvisoryLockAnnouncer {
     if (this.#registration?.id !== id) return this.#services.advisoryLocks.has(id) ? [] : null;
     const rivals: TxnId[] = [];
     for (const other of this.#registration.locks.conflicting(lock)) {
-      if (other.state !== 'early') rivals.push(other.txnId);
+      if (other.state === 'kept' || other.state === 'held') this.kept.noteContended(lock.name);
+      if (other.state === 'kept') this.withdraw(other);
+      else if (other.state !== 'early') rivals.push(other.txnId);
       else if (!isBroken('ADVISORY-1 early')) this.withdraw(other);
     }
     return rivals;
@@ -318,6 +351,7 @@ export class AdvisoryLockAnnouncer {
 
   /** Ends the registration unless it has locks. Resolves when its record is removed, or cannot be. */
   async #endIfUnused(): Promise<void> {
+    this.kept.dropAll();
     const registration = this.#registration;
     if (registration?.locks.size !== 0) return;
     this.#registration = undefined;

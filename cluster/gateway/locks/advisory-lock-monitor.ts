@@ -100,13 +100,19 @@ export class AdvisoryLockMonitor {
    * majority acknowledges a heartbeat.
    */
   async enter(txnId: TxnId, hold: MonitoredLock): Promise<void> {
-    for (let rounds = 0; !this.#hasLease(FRESH_MS); rounds++) {
+    for (let rounds = 0; !this.tryEnter(txnId, hold); rounds++) {
       if (rounds === ROUNDS_MAX) throw partitionedError();
       if (rounds > 0) await this.#env.scheduler.sleep(ROUND_RETRY_MS);
       await this.#round();
     }
+  }
+
+  /** Like `enter`, but returns false if that needs a heartbeat. */
+  tryEnter(txnId: TxnId, hold: MonitoredLock): boolean {
+    if (!this.#hasLease(FRESH_MS)) return false;
     this.#locks.set(txnId, hold);
     this.#scheduleHeartbeat();
+    return true;
   }
 
   has(txnId: TxnId): boolean {

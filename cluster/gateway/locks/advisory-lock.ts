@@ -13,13 +13,16 @@
  * A also restores its entry without being asked (advisory-lock-restorer.ts), because B may be queued behind a third
  * session and never reach step 1. Restoring bypasses the queue, so it is not a wait (ADVISORY-3).
  *
+ * A lock that its node has kept is taken again without either step (kept-locks.ts). Its owner has no entry in the lock
+ * table, as if that had been lost, until another session wants the lock.
+ *
  * An owner may not know that it has lost the lock, so its commits verify the claim (advisory-lock-holder.ts).
  */
 import { cancellationOf } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key } from '../../../base/span.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import { TS_ZERO } from '../../../base/timestamp.ts';
+import { type Timestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   AdvisoryLockOptions,
   AdvisoryLockStrength,
@@ -33,7 +36,7 @@ import type { AdvisoryLockAnnouncer, Announcement } from './advisory-lock-announ
 import type { AdvisoryLockRecord, AdvisoryLockRecords, Claim } from './advisory-lock-records.ts';
 import { advisoryLockKey, ownerKey, registrationKey } from './advisory-lock-records.ts';
 import { AdvisoryLockHolder } from './advisory-lock-holder.ts';
-import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
+import type { AdvisoryLockMonitor, MonitoredLock } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
 import type { AdvisoryLockRestorer, HeldLock } from './advisory-lock-restorer.ts';
 import type { NowaitRequest } from '../../protocol/request-traits.ts';
@@ -56,12 +59,13 @@ type Services = Pick<
   | 'hlc'
   | 'recovery'
   | 'version'
+  | 'shortcuts'
 >;
 
 /** The owner of a conflicting claim. Only a record has a key. */
 type Rival = AdvisoryLockRecord | { readonly txnId: TxnId };
 
-/** The pause before a retry, which gives the lock's owner time to restore its entry in the lock table. */
+/** The pause before all but the first retry, which gives the lock's owner time to restore its entry in the lock table. */
 const RETRY_MS = 100;
 const RESTORE_OPTIONS = { timeoutMs: 1000 };
 
@@ -89,6 +93,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   /** The leader's last receipt for the entry in the lock table. */
   #grant: LockGrant | undefined;
   #restoring: Promise<boolean | undefined> | undefined;
+  /** False until an entry in the lock table has been requested. */
+  #hasEntry = false;
   #isReleased = false;
 
   constructor(
@@ -122,9 +128,12 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   async #acquire(strength: AdvisoryLockStrength, how: AdvisoryLockWait): Promise<void> {
     const { clock, scheduler } = this.#services.env;
     const endMs = how.timeoutMs > 0 ? clock.monotonicMs() + how.timeoutMs : Infinity;
-    await this.#enter();
+    if (how.wait === 'nowait' && this.#announcer.isHeldHere(this.#claimOf(strength)))
+      throw notAvailable();
+    this.#announcer.kept.drop(this.#name);
+    if (!this.#monitor.has(this.#txnId)) await this.#monitor.enter(this.#txnId, this.#monitored());
     await this.#grants.whenUnlocked();
-    for (;;) {
+    for (let tries = 1; ; tries++) {
       const leftMs = endMs === Infinity ? 0 : Math.max(1, endMs - clock.monotonicMs());
       const rivals = await this.#queueAndClaim(strength, { ...how, timeoutMs: leftMs });
       if (rivals.length === 0) {
@@ -146,17 +155,33 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
       if (gone.length === rivals.length) continue;
       if (how.wait === 'nowait') throw notAvailable();
       if (clock.monotonicMs() >= endMs) throw timedOut();
-      await waitFor(scheduler.sleep(RETRY_MS));
+      if (tries > 1) await waitFor(scheduler.sleep(RETRY_MS));
       if (how.signal.aborted) throw new KvError('cancelled', 'cancelled');
     }
   }
 
-  async #enter(): Promise<void> {
-    if (this.#monitor.has(this.#txnId)) return;
-    await this.#monitor.enter(this.#txnId, {
+  retake(strength: AdvisoryLockStrength): Timestamp | undefined {
+    if (this.#owned !== undefined) return undefined;
+    const kept = this.#announcer.retake(this.#claimOf(strength));
+    if (kept === undefined) return undefined;
+    if (!this.#monitor.tryEnter(this.#txnId, this.#monitored())) {
+      this.#announcer.withdraw(kept.announcement);
+      return undefined;
+    }
+    reached('advisory lock: a kept lock was taken again');
+    const { id } = kept.announcement.registration;
+    this.#announced.add(kept.announcement);
+    this.#addProof(registrationKey(id), id);
+    this.#owned = strength;
+    this.#restorer.add(this);
+    return kept.releasedTs;
+  }
+
+  #monitored(): MonitoredLock {
+    return {
       onLost: () => this.#options.onLost(),
       onMissed: () => void this.#restorer.restore(this),
-    });
+    };
   }
 
   /** Returns the owners of conflicting claims, so an empty result means success. */
@@ -254,10 +279,12 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
       noteAborted: () => undefined,
     };
     const client = new LockClient(owner, this.#grants);
+    this.#hasEntry = true;
     const wanted = { keys: [this.#key], fences: [], options: { strength, wait, timeoutMs } };
-    const { grant } = await atKey(this.#services.router, this.#key, (range) =>
+    const { grant, hasWaited } = await atKey(this.#services.router, this.#key, (range) =>
       thenMaybe(client.send(range, wanted, TS_ZERO, []), lockedReplyOf),
     );
+    if (hasWaited) this.#announcer.kept.noteContended(this.#name);
     // After an upgrade, the older receipt still shows whether the node's entries have been lost.
     if (this.#owned === undefined) this.#grant = grant;
   }
@@ -271,8 +298,10 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     const [txnId, strength] = [this.#txnId, this.#owned];
     if (strength === undefined || this.#isReleased || !this.#monitor.has(txnId)) return false;
     const range = router.find(this.#key);
-    this.#grants.noteHeldAt(range.rangeId);
     const request = restoreRequest(txnId, this.#key, strength);
+    if (this.#hasEntry) this.#grants.noteHeldAt(range.rangeId);
+    else this.#grants.recordRequest(range.rangeId, request);
+    this.#hasEntry = true;
     const sent = await router.sendOnce(range, request, RESTORE_OPTIONS);
     if (sent.kind !== 'reply' || sent.reply.kind !== 'locked')
       return router.noteFailure(range, sent) && mayRepeat ? this.#restore(false) : undefined;
@@ -299,21 +328,23 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     await this.#grants.whenUnlocked();
   }
 
-  async release(): Promise<void> {
+  async release(mayKeep = false): Promise<void> {
     if (this.#isReleased) return;
     this.#isReleased = true;
     this.#restorer.delete(this);
     for (const key of this.#proofs) this.#holder.removeProof(key);
     // ADVISORY-5: the session goes on, because an unknown outcome can last as long as the failure of a range.
     const deciding = this.#holder.whenDecided(this.#earlierAttempts);
-    if (deciding === undefined) await this.#giveUp();
-    else void deciding.then(() => this.#giveUp());
+    if (deciding === undefined) await this.#giveUp(mayKeep);
+    else void deciding.then(() => this.#giveUp(false));
   }
 
-  async #giveUp(): Promise<void> {
+  async #giveUp(mayKeep: boolean): Promise<void> {
     await this.#acquiring;
     // A restoration that arrived after the release would leave an entry without an owner.
     if (this.#restoring !== undefined) await this.#restoring;
+    const [first] = this.#announced;
+    if (mayKeep && first !== undefined && this.#isWorthKeeping) return this.#keep(first);
     for (const announcement of this.#announced) this.#withdraw(announcement);
     if (this.#recorded.size > 0) await this.#holder.verifying;
     for (const strength of [...this.#recorded]) {
@@ -329,6 +360,26 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     this.#monitor.leave(this.#txnId);
     this.#grants.release(true);
     await this.#grants.whenUnlocked();
+  }
+
+  get #isWorthKeeping(): boolean {
+    const { shortcuts, version } = this.#services;
+    if (!shortcuts['kept-locks'] || version.current < SAFE_DEFAULTS_VERSION) return false;
+    const isOnlyAnnounced = this.#announced.size === 1 && this.#recorded.size === 0;
+    return isOnlyAnnounced && !this.#announcer.kept.isContended(this.#name);
+  }
+
+  /** Releases the lock. Its announcement is kept unless a session waits in the lock table, which must get it next. */
+  async #keep(announcement: Announcement): Promise<void> {
+    const releasedTs = this.#services.hlc.read();
+    let isUnwanted = !this.#hasEntry;
+    this.#announced.delete(announcement);
+    announcement.state = 'kept';
+    this.#monitor.leave(this.#txnId);
+    this.#grants.release(true, () => (isUnwanted = true));
+    await this.#grants.whenUnlocked();
+    if (isUnwanted) this.#announcer.kept.keep(announcement, releasedTs);
+    else this.#announcer.withdraw(announcement);
   }
 
   async #removeRecord(strength: AdvisoryLockStrength, staysOwner = false): Promise<void> {

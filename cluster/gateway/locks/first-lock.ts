@@ -39,6 +39,7 @@ const NO_KEYS: readonly FencedKey[] = [];
 
 export class FirstLock implements FirstRequest<Reply> {
   readonly kind = 'lock';
+  expectsReads = false;
   readonly #footprint: Pick<Footprint, 'fences' | 'rows'>;
   readonly #requests: Requests;
   readonly #range: RangeDescriptor;

@@ -454,13 +454,13 @@ export class Grants {
   }
 
   /** Releases all locks of the transaction. If `isAwaited` is true, `whenUnlocked` waits for the leaders' replies. */
-  release(isAwaited: boolean): void {
+  release(isAwaited: boolean, onUnwanted?: () => void): void {
     if (!this.#isInCensus) return;
     const { txnId } = this;
     const { router, census } = this.#services;
     for (let i = 0; i < this.#ranges.length; i++) {
       const rangeId = this.#ranges[i] as number;
-      if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, txnId));
+      if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, txnId, onUnwanted));
       else router.castRelease(rangeId, txnId);
     }
     this.#ranges = NO_RANGES;

@@ -8,6 +8,9 @@
  * the transaction releases that lock and the later ones, and waits for them in statement order. So transactions that
  * lock rows in the same order still cannot deadlock.
  *
+ * A lone statement may also *skip a wait* that clients rely on, such as that of FOR UPDATE (TXN-64). Its locks must then
+ * have been free since its snapshot. If one is refused, the transaction aborts, and its retry waits for each lock.
+ *
  * This class also reports to the contention tracker, which decides which tables are uncontended (contention-policy.ts).
  */
 import { must } from '../../../base/assert.ts';
@@ -16,7 +19,7 @@ import { allEnded, isPromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { LockOptions, TableFence, KvMark } from '../../../base/kv/kv-txn.ts';
+import type { LockOptions, TableFence, KvMark, TxnStatement } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -29,6 +32,7 @@ import type { TxnEnd } from '../txn.ts';
 import { groupByKey, atKey } from '../routing/by-range.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { SAFE_DEFAULTS_VERSION } from '../../../base/version.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
@@ -38,7 +42,7 @@ import { threshold } from '../../../base/thresholds.ts';
 import type { AssumedLocks } from '../seals/unsealed-work.ts';
 
 export type OptimisticTxn = TxnContext<
-  'self' | 'env' | 'shortcuts' | 'router' | 'replicas' | 'contention'
+  'self' | 'env' | 'shortcuts' | 'router' | 'replicas' | 'contention' | 'version'
 > & {
   readonly snapshot: Pick<TxnSnapshot, 'ts' | 'isPinned'>;
   readonly footprint: Pick<
@@ -51,6 +55,7 @@ export type OptimisticTxn = TxnContext<
   readonly avoidance: { readonly reservesAll: boolean };
   /** True if the running statement ends with a seal, which carries its lock requests. */
   readonly willSeal: boolean;
+  readonly statement: TxnStatement | undefined;
   mayCatchErrors(): boolean;
 };
 
@@ -70,12 +75,14 @@ interface Unconfirmed extends RowLock {
 }
 
 export class OptimisticLocks implements Assumptions, AssumedLocks {
+  /** The snapshot at which the transaction first skipped a wait. */
+  skippedAt: Timestamp | undefined;
   readonly #services: OptimisticTxn['services'];
   readonly #txn: OptimisticTxn;
   readonly #locks: LockRequests;
   /** In the order in which they were requested. */
   #unconfirmed: Map<Key, Unconfirmed> | undefined;
-  /** The tables in which the transaction has requested implicit locks of either kind. */
+  /** The tables in which the transaction has requested locks of either kind. */
   #tables: number[] = [];
   /** Whether an optimistic lock was not available, or its row had changed. */
   #hasFailed = false;
@@ -95,7 +102,7 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
   /** An empty list still makes a leader ignore the requests that the prepare has overtaken. */
   addTo(participants: Participants): void {
     if (this.#unconfirmed !== undefined || this.#hasCast)
-      participants.addLocks([...(this.#unconfirmed?.values() ?? [])]);
+      participants.addLocks([...(this.#unconfirmed?.values() ?? [])], this.skippedAt);
   }
 
   mayHaveCaused({ key }: Refusal): boolean {
@@ -104,7 +111,7 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
 
   async confirm({ key }: Refusal): Promise<void> {
     this.#noteFailure(must(this.#unconfirmed?.get(must(key))).table.tableId);
-    const changedKey = await this.takeAll();
+    const changedKey = this.skippedAt === undefined ? await this.takeAll() : key;
     if (changedKey !== undefined) throw this.#txn.footprint.reads.conflictAt(changedKey);
   }
 
@@ -142,6 +149,19 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
     // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-34).
     if (footprint.presumed?.isEmpty === false || options.mayRunAgain?.() !== true) return false;
     return this.#txn.willSeal || env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS;
+  }
+
+  /** Whether the transaction may skip waits. A savepoint could release a lock that has never been checked. */
+  get maySkipWaits(): boolean {
+    const { shortcuts, version } = this.#services;
+    const { statement, snapshot, options } = this.#txn;
+    if (statement?.isLone !== true || snapshot.ts === undefined) return false;
+    if (!shortcuts['optimistic-clauses'] || version.current < SAFE_DEFAULTS_VERSION) return false;
+    return options.hasSavepoints?.() !== true && this.isAllowed;
+  }
+
+  skipWait(): void {
+    this.skippedAt ??= this.#txn.snapshot.ts;
   }
 
   /** Returns whether these keys may get optimistic locks, in a table whose mode allows them. */
@@ -198,7 +218,7 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
     }
     for (let i = 0; i < groups.length; i++) {
       const { range, items: locks } = groups[i] as (typeof groups)[number];
-      const request = this.#requestFor(range, locks, false);
+      const request = this.#requestFor(range, locks, false, this.skippedAt && ts);
       for (let j = 0; j < locks.length; j++) {
         const lock = locks[j] as Unconfirmed;
         (this.#unconfirmed ??= new Map()).set(lock.key, lock);
@@ -281,6 +301,12 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
     const newer = replies.find(({ newestTs }) => newestTs > must(snapshot.ts));
     let changedKey = newer?.changedKey;
     const left = [...(this.#unconfirmed?.values() ?? [])];
+    const failedKey = left[0]?.key ?? changedKey;
+    if (this.skippedAt !== undefined && failedKey !== undefined) {
+      reached('lock: a lone statement should have waited');
+      this.#noteFailure(must(tables.get(failedKey)).table.tableId);
+      throw this.#txn.footprint.reads.conflictAt(failedKey);
+    }
     if (left.length > 0) {
       reached('lock: an optimistic lock was not available');
       const keys = left.map(({ key }) => key);
@@ -321,7 +347,7 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
     const options = this.#txn.sendOptions();
     const replies = await allEnded(
       groups.map(async ({ range, items: locks }) => {
-        const request = this.#requestFor(range, locks, true);
+        const request = this.#requestFor(range, locks, true, this.skippedAt);
         try {
           return await router.send(range, request, options);
         } catch (error) {
@@ -354,13 +380,14 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
     { rangeId, generation }: RangeDescriptor,
     locks: readonly (RowLock & Partial<Unconfirmed>)[],
     isAwaited: boolean,
+    freeSince?: Timestamp,
   ): TryLockRequest {
     const { txnId } = this.#txn;
     const { grants } = this.#txn.footprint;
     this.#txn.checkActive();
     for (const { key, strength, isClaim } of locks)
       grants.recordRequest(rangeId, { keys: [key], strength, fenceLocks: NO_TABLES }, isClaim);
-    return { kind: 'tryLock', rangeId, generation, txnId, locks, isAwaited };
+    return { kind: 'tryLock', rangeId, generation, txnId, locks, isAwaited, freeSince };
   }
 
   #remove(key: Key): void {
@@ -381,7 +408,8 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
    */
   noteRequest(tableId: number, isImplicit: boolean): MaybePromise<void> {
     const { contention } = this.#services;
-    if (!isImplicit) return contention.noteLocking(tableId, 'explicit');
+    const sharing = isImplicit ? undefined : contention.noteLocking(tableId, 'explicit');
+    if (sharing !== undefined) return sharing;
     this.#txn.checkActive();
     if (this.#tables.length === 0) contention.openWriters++;
     if (!this.#tables.includes(tableId)) this.#tables = appended(this.#tables, tableId);
@@ -391,10 +419,16 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
   }
 
   /** Reports what an ordinary request has found. Returns a promise like `noteRequest`. */
-  noteReply(tableId: number, reply: LockedReply, isNewer: boolean): MaybePromise<void> {
+  noteReply(
+    tableId: number,
+    reply: LockedReply,
+    isNewer: boolean,
+    hasSkipped = false,
+  ): MaybePromise<void> {
     const { contention } = this.#services;
     // The caller holds a lock that others want, so it does not wait for the other nodes here.
-    if (isNewer || reply.hasCollided === true) void contention.noteLocking(tableId, 'collision');
+    if (isNewer || hasSkipped || reply.hasCollided === true)
+      void contention.noteLocking(tableId, 'collision');
     if (reply.hasOverlap !== true) return undefined;
     this.#hasOverlap = true;
     return contention.noteLocking(tableId, 'overlap');

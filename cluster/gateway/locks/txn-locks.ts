@@ -6,6 +6,7 @@
  * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
  * - TXN-31: the first lock request can also travel beside the opening round.
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
+ * - TXN-64: neither need a locking clause of a statement that is a whole transaction.
  * - TXN-60: locks that were taken ahead are released before any wait (lock-ahead.ts).
  */
 import { must, assert } from '../../../base/assert.ts';
@@ -25,7 +26,6 @@ import type {
   LockedRow,
   TableFence,
   KvTxn,
-  TxnStatement,
   UpcomingLock,
 } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
@@ -56,7 +56,7 @@ import type { OptimisticTxn } from './optimistic-locks.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
-import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
+import { type LargeValueReader, wholeValues } from '../../../base/kv/whole-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { FirstLock, type LockCall, valueOf } from './first-lock.ts';
 
@@ -69,7 +69,6 @@ type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
     readonly footprint: Pick<Footprint, 'writes' | 'rows' | 'deferred'>;
     readonly followerReads: Pick<FollowerReads, 'isLocal'>;
     readonly access: AccessExecutor;
-    readonly statement: TxnStatement | undefined;
     readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'isAhead' | 'hasAhead' | 'releaseAhead'>;
     readonly avoidance: { excludesWriters(keys: readonly Key[]): boolean };
     waitCount: number;
@@ -121,12 +120,16 @@ export class TxnLocks implements LockRequests, AheadRequests {
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
     if (sharing instanceof Promise) return sharing.then(this.lock.bind(this, keys, table, options));
     this.#txn.footprint.reads.addTable(table.tableId);
-    if (!isImplicit || options.inSpans === true || keys.length === 0)
-      return this.#confirmAndLock(call);
-    const plan = this.#planWrite(call, table);
-    if (plan.readsAt === 'leader') return this.#confirmAndLock(call);
+    if (options.inSpans === true || keys.length === 0) return this.#confirmAndLock(call);
+    const plan = isImplicit ? this.#planWrite(call, table) : undefined;
+    if (plan === undefined || plan.readsAt === 'leader') {
+      const isPlain = isImplicit || options.isClause === true;
+      if (!isPlain || !this.#maySkipWait(call.wanted, keys, table, options))
+        return this.#confirmAndLock(call);
+      this.optimistic.skipWait();
+    }
     const values =
-      plan.waitsFor === 'locks'
+      plan?.waitsFor === 'locks' && plan.readsAt === undefined
         ? this.#lockWhileOpening(call, table)
         : this.#lockOptimistically(call, table);
     if (values instanceof Promise) return values.then(this.#rowsOrLock.bind(this, call));
@@ -234,6 +237,27 @@ export class TxnLocks implements LockRequests, AheadRequests {
     return plan;
   }
 
+  /** TXN-64: a wait is skipped only if the rows are here, which also shows that their leader has seen the snapshot. */
+  #maySkipWait(
+    wanted: readonly Key[],
+    keys: readonly Key[],
+    table: TableFence,
+    options: LockOptions,
+  ): boolean {
+    const { statement, snapshot, followerReads, access } = this.#txn;
+    const { self, router, contention } = this.#services;
+    if (statement?.isLone !== true || !contention.isUncontended(table.tableId)) return false;
+    if (!this.optimistic.maySkipWaits || !this.optimistic.mayAdd(keys, options)) return false;
+    const range = router.find(must(keys[0]));
+    if ((router.leaderOf(range.rangeId) ?? self) === self || !spanHasAll(range, wanted))
+      return false;
+    const plan = access.plan(
+      { kind: 'lone lock', isClosed: followerReads.isLocal(range, must(snapshot.ts)) },
+      range.rangeId,
+    );
+    return plan.waitsFor === undefined;
+  }
+
   noteEnd(outcome: TxnEnd): void {
     this.optimistic.noteEnd(outcome);
     if (this.#first === undefined) return;
@@ -312,7 +336,8 @@ export class TxnLocks implements LockRequests, AheadRequests {
       const known = footprint.rows.find(keys, table, snapshot.ts, options.strength);
       if (known !== undefined) return this.rowsOf(keys, known, options);
     }
-    const confirming = this.confirmBefore(keys, options.isClaim);
+    const confirming =
+      options.isFinal === true ? undefined : this.confirmBefore(keys, options.isClaim);
     return confirming?.then(this.#lockFirst.bind(this, call)) ?? this.#lockFirst(call);
   }
 
@@ -352,7 +377,13 @@ export class TxnLocks implements LockRequests, AheadRequests {
     if (wanted.length === 0 || footprint.reads.count > 0) return undefined;
     const range = this.#services.router.find(must(wanted[0]));
     if (!spanHasAll(range, wanted)) return undefined;
-    return access.open(range, new FirstLock(footprint, this, range, call));
+    const first = new FirstLock(footprint, this, range, call);
+    if (call.options.isClause === true && call.table !== undefined) {
+      const { tableId } = call.table;
+      this.#first = { tableId, keyCount: wanted.length };
+      first.expectsReads = this.#services.openingRounds.forecasts.expectsReadsAfterLock(tableId);
+    }
+    return access.open(range, first);
   }
 
   #lock(call: LockCall): MaybePromise<LockedRow[]> {
@@ -591,14 +622,15 @@ export class TxnLocks implements LockRequests, AheadRequests {
     this.#txn.check(answer);
     const reply = lockedReplyOf(answer);
     if (reply === undefined) return undefined;
-    if (wanted.options.wait === 'skip')
-      this.#txn.footprint.grants.noteSkipped(skippedKeys(wanted.keys, reply));
+    const isSkipping = wanted.options.wait === 'skip';
+    if (isSkipping) this.#txn.footprint.grants.noteSkipped(skippedKeys(wanted.keys, reply));
     if (reply.hasWaited) this.#txn.waitCount++;
     const table = wanted.fences[0];
     if (table === undefined) return reply;
     if (reply.hasWaited) this.#services.contention.noteLockWait(table.tableId);
     const isNewer = wanted.opening === undefined && reply.newestTs > readTs;
-    const sharing = this.optimistic.noteReply(table.tableId, reply, isNewer);
+    const hasSkipped = isSkipping && reply.rows.some(({ isGranted }) => !isGranted);
+    const sharing = this.optimistic.noteReply(table.tableId, reply, isNewer, hasSkipped);
     return sharing instanceof Promise ? after(sharing, reply) : reply;
   }
 
@@ -607,11 +639,45 @@ export class TxnLocks implements LockRequests, AheadRequests {
     table: TableFence | undefined,
     options: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult> {
-    const before =
-      (table && this.optimistic.noteRequest(table.tableId, false)) ?? this.confirmBefore(keys);
-    if (isPromise(before)) return before.then(() => this.lockSkipLocked(keys, table, options));
-    this.optimistic.stop();
+    const sharing = table && this.optimistic.noteRequest(table.tableId, false);
+    if (isPromise(sharing)) return sharing.then(() => this.lockSkipLocked(keys, table, options));
     if (table !== undefined) this.#txn.footprint.reads.addTable(table.tableId);
+    const assumed = table && this.#assumeFree(keys.slice(0, options.limit), table, options);
+    return thenMaybe(assumed, (result) => result ?? this.#lockFreeRows(keys, table, options));
+  }
+
+  /** TXN-64: takes the first candidates as if none were locked. Returns undefined if their leader must be asked. */
+  #assumeFree(
+    keys: readonly Key[],
+    table: TableFence,
+    { strength, accepts }: SkipLockedOptions,
+  ): MaybePromise<SkipLockedResult | undefined> {
+    const options = { strength, wait: 'block', timeoutMs: 0 } as const;
+    if (keys.length === 0 || !this.#maySkipWait(keys, keys, table, options)) return undefined;
+    const txn = this.#txn;
+    const rows = thenMaybe(txn.peek(keys, table), (stored) =>
+      wholeValues(txn, keys, stored, table),
+    );
+    return thenMaybe(rows, (values) => {
+      // The snapshot may have moved since the scan.
+      if (!values.every((value, i) => value !== undefined && accepts?.(i, value) !== false))
+        return undefined;
+      this.optimistic.skipWait();
+      if (!this.optimistic.add(keys, table, options, must(txn.snapshot.ts))) return undefined;
+      for (const key of keys) txn.footprint.reads.addPoint(key);
+      return { taken: keys.map((_, i) => i), skipped: [], tried: keys.length };
+    });
+  }
+
+  #lockFreeRows(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: SkipLockedOptions,
+  ): MaybePromise<SkipLockedResult> {
+    const confirming = this.confirmBefore(keys);
+    if (confirming !== undefined)
+      return confirming.then(() => this.#lockFreeRows(keys, table, options));
+    this.optimistic.stop();
     return thenMaybe(this.#txn.snapshot.read(), () =>
       lockFreeRows(this.#txn, this, keys, table, options),
     );

@@ -112,18 +112,20 @@ export class RangeRouter extends RangeDirectory {
   }
 
   /** Releases a transaction's locks in a range. Resolves when the leader has replied, or is unknown or unreachable. */
-  endLocks(range: number, txnId: TxnId): MaybePromise<void> {
+  endLocks(range: number, txnId: TxnId, onUnwanted?: () => void): MaybePromise<void> {
     const leader = this.#leaders.get(range);
     if (leader === undefined) {
       this.castRelease(range, txnId);
       return undefined;
     }
-    const request = { kind: 'release', txnId } as const;
+    const request = { kind: 'release', txnId, reportsWaiters: onUnwanted && true } as const;
     const options = { timeoutMs: LEADER_ANSWERS_MS };
     return thenMaybe(
       this.#sender.send(leader, routed(request, { rangeId: range, generation: 0 }), options),
       (attempted) => {
-        const hasTransferred = attempted.kind === 'reply' && attempted.reply.kind === 'notLeader';
+        const reply = attempted.kind === 'reply' ? attempted.reply : undefined;
+        if (reply?.kind === 'done' && reply.hadWaiters === false) onUnwanted?.();
+        const hasTransferred = reply?.kind === 'notLeader';
         const descriptor = this.byId(range);
         if (!hasTransferred || descriptor === undefined) return;
         // A leadership transfer may have passed the locks on, so release them at the new leader in the background.

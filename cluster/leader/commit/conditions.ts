@@ -8,7 +8,7 @@ import { isExistenceCheck } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { PresumedPart, RowLock, Write } from '../../protocol/requests.ts';
 import type { RefusedReply, RangeReply } from '../../protocol/replies.ts';
-import { isAvailable } from '../locks/eval-try-lock.ts';
+import { isAvailable, wasLockedAfter } from '../locks/eval-try-lock.ts';
 import { readConflict } from '../replies.ts';
 import type { CommitJob, CommitWait } from './commit-job.ts';
 import { waitOrRefuse } from './commit-obstacles.ts';
@@ -26,13 +26,19 @@ export function checkConditions(job: CommitJob): readonly Write[] | CommitWait |
 
 /** TXN-34: the transaction must hold each lock, or be able to get it without waiting. */
 function checkLocks(
-  { replica, leader, commit: { txnId } }: CommitJob,
+  { replica, leader, commit: { txnId, freeSince } }: CommitJob,
   locks: readonly RowLock[],
 ): RefusedReply | undefined {
   leader.closeToLateLocks(txnId);
   if (isBroken('TXN-34')) return undefined;
   const taken = locks.find((lock) => !isAvailable(replica, leader, txnId, lock));
-  return taken && readConflict(taken.key);
+  if (taken !== undefined || freeSince === undefined) return taken && readConflict(taken.key);
+  const used = locks.find(({ key }) => wasLockedAfter(leader, txnId, key, freeSince));
+  if (used !== undefined) return readConflict(used.key);
+  // TXN-64: a lock whose request was lost or overtaken is held for this one step.
+  const passed = locks.map(({ key }) => key).filter((key) => !leader.locks.holdsKey(key, txnId));
+  if (passed.length > 0) leader.releases.add(new Set(passed));
+  return undefined;
 }
 
 /**

@@ -605,8 +605,10 @@ export function grantOf(replica: Replica, leader: LeaderState, txnId: TxnId): Lo
 
 export function releaseLocks(leader: LeaderState, request: ReleaseRequest): RangeReply {
   leader.closeToLateLocks(request.txnId);
+  const hadWaiters =
+    request.reportsWaiters === true ? leader.locks.isAwaited(request.txnId) : undefined;
   leader.release(request.txnId);
-  return { kind: 'done' };
+  return { kind: 'done', hadWaiters };
 }
 
 /**
@@ -620,6 +622,8 @@ export function unlockKeys(
 ): RangeReply {
   const { locks } = leader;
   leader.closeToLateLocks(txnId);
+  leader.releases.add(new Set([...keys, ...weakened.map(({ key }) => key)]));
+  if (endsSpans === true) leader.releases.addUnknown();
   if (endsSpans === true) locks.unlockSpans(txnId);
   locks.unlock(txnId, [...keys, ...fences.map((id) => replica.fences.keyOf(id))]);
   for (const { key, strength } of weakened) locks.weaken(txnId, key, strength);

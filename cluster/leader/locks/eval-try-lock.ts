@@ -13,7 +13,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { pointSpan } from '../../../base/span.ts';
-import { TS_MAX, TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
+import { type Timestamp, TS_MAX, TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import { isConstraintLockKey, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { RowLock, TryLockRequest } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
@@ -34,7 +34,7 @@ export function tryLock(
   leader: LeaderState,
   request: TryLockRequest,
 ): MaybePromise<RangeReply> {
-  const { txnId, locks, isAwaited } = request;
+  const { txnId, locks, isAwaited, freeSince } = request;
   if (!isAwaited && !isBroken('TXN-34 late') && leader.isClosedToLateLocks(txnId)) {
     reached('lock: an optimistic lock arrived too late');
     return DONE;
@@ -52,6 +52,8 @@ export function tryLock(
       if (holder === undefined) return NOT_AVAILABLE;
       return tryAfter(holder, replica, leader, request);
     }
+    if (freeSince !== undefined && wasLockedAfter(leader, txnId, lock.key, freeSince))
+      return NOT_AVAILABLE;
     const fence = claimedFenceOf(replica, leader, lock.key);
     if (fence !== undefined) leader.locks.tryAcquire(fence, txnId, 'share');
     leader.locks.tryAcquire(lock.key, txnId, lock.strength);
@@ -99,7 +101,17 @@ export function isAvailable(
   return locks.holdsKey(lock.key, txnId) || !isReserved(leader, txnId, lock);
 }
 
-/** Returns the schema fence of the key's table, if some transaction holds or awaits a lock on that fence. */
+/** TXN-64: a lock that the transaction holds has been checked when it was granted. */
+export function wasLockedAfter(
+  leader: LeaderState,
+  txnId: TxnId,
+  key: Key,
+  ts: Timestamp,
+): boolean {
+  if (leader.locks.holdsKey(key, txnId) || isBroken('TXN-64')) return false;
+  return leader.locksKnownTs > ts || leader.releases.isReleasedAfter(key, ts);
+}
+
 function tryAfter(
   holder: PendingCommit,
   replica: Replica,
@@ -113,6 +125,7 @@ function tryAfter(
   });
 }
 
+/** Returns the schema fence of the key's table, if some transaction holds or awaits a lock on that fence. */
 function claimedFenceOf(replica: Replica, { locks }: LeaderState, key: Key): Key | undefined {
   const tableId = locks.hasClaims && !isConstraintLockKey(key) ? tableIdOf(key) : undefined;
   const fence = tableId === undefined ? undefined : replica.fences.keyOf(tableId);

@@ -52,7 +52,7 @@ export interface Wait {
 }
 
 export class LockTable {
-  /** Outside this class, only lock-export.ts, lock-import.ts and lock-reports.ts look inside. */
+  /** Outside this class, only leader-state.ts, lock-export.ts, lock-import.ts and lock-reports.ts look inside. */
   readonly state: LockState;
 
   constructor(term: number, rangeId: number) {
@@ -389,6 +389,17 @@ export class LockTable {
     lock.holders.set(txnId, strength);
     this.state.noteHeld(key, txnId);
     this.state.grantNext(key, lock);
+  }
+
+  /** Returns whether another transaction shares or awaits one of the transaction's row locks. */
+  isAwaited(txnId: TxnId): boolean {
+    const keys = this.state.txns.get(txnId)?.keys;
+    // The locks are lost, so their waiters are unknown.
+    if (keys === undefined || keys.size === 0) return true;
+    return keys.values().some((key) => {
+      const { queue, holders } = must(this.state.locks.get(key));
+      return queue.length > 0 || holders.size > 1;
+    });
   }
 
   holdsKey(key: Key, txnId: TxnId): boolean {

@@ -119,6 +119,7 @@ export function installTransferredLocks(
   };
   if (halves === undefined) adoptLocks(locks.state, transferred, tableOf);
   else joinLocks(locks.state, transferred, halves, tableOf);
+  leader.locksKnownTs = replica.host.hlc.next();
   const { held, places, claims = [], seals = [] } = transferred;
   adoptClaims(replica, leader, claims);
   for (const seal of seals) leader.seals.grant(seal);

@@ -298,12 +298,13 @@ export class LockOperator implements Operator {
   #lockTarget({ slot, codecAt, lock }: LockSlot, rows: Batch): Steps<void> {
     const keys = keysAt(rows, slot);
     for (let i = 0; i < keys.length; i++) keys[i] = detachedKey(keys[i] as Key);
-    const { strength, timeoutMs, isImplicit } = lock;
+    const { strength, timeoutMs, isImplicit, isClause } = lock;
     const options = {
       strength,
       wait: lock.wait,
       timeoutMs,
       isImplicit,
+      isClause,
       ignoresValues: true,
       inSpans: this.#inSpans,
     };

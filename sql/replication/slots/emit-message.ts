@@ -1,4 +1,5 @@
 /** The session's part of `pg_logical_emit_message`. */
+import { confirmSkippedWaits } from '../../session/conflicts/skipped-waits.ts';
 import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
@@ -31,6 +32,7 @@ function* addToTransaction(ctx: SessionContext, { key, value }: KvRow): Steps<Ti
 }
 
 function* commitAlone(ctx: SessionContext, { key, value }: KvRow): Steps<Timestamp> {
+  yield* wait(confirmSkippedWaits(ctx));
   ctx.effects.noteLasting('it emitted a non-transactional message');
   let commitTs = TS_ZERO;
   const onCommit = (ts: Timestamp): void => void (commitTs = ts);

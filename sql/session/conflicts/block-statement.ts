@@ -37,6 +37,7 @@ export class BlockStatement {
   /** See `TxnStatement`. */
   willSeal = false;
   precedesCommit = false;
+  isLone = false;
   /** Set while its own plan runs, for the look-ahead. */
   running: { readonly plan: Plan; readonly parameters: readonly Datum[] } | undefined;
   /** What the statement's own plan does with columns (TXN-27). */

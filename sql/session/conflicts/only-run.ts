@@ -5,13 +5,24 @@
  * That begins at the effect or at the write, whichever comes later. So a query that only has an effect delays no writer.
  */
 import { type Steps, wait } from '../../../base/steps.ts';
+import { confirmSkippedWaits } from './skipped-waits.ts';
 import { suspend } from '../../exec/evaluation-wait.ts';
 import { canAdvance } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { ReplayRule } from '../../functions/replay-rules.ts';
 
-type OnlyRunContext = SessionWith<'block' | 'effects' | 'isRunning' | 'recorder'>;
+type OnlyRunContext = SessionWith<
+  | 'block'
+  | 'effects'
+  | 'isRunning'
+  | 'recorder'
+  | 'signal'
+  | 'statement'
+  | 'sequences'
+  | 'shared.kv'
+  | 'shared.catalogCache'
+>;
 
 /** Called from an expression before a built-in function. If a read has changed, a retry is still possible. */
 export function protectBeforeEffect(ctx: OnlyRunContext, { replay }: ReplayRule): void {
@@ -19,6 +30,8 @@ export function protectBeforeEffect(ctx: OnlyRunContext, { replay }: ReplayRule)
   // In a block, a restart is enough for the statement to finish.
   const isLasting =
     replay === 'forbidden' || (replay === 'restart only' && block?.isExplicit === false);
+  const confirming = isLasting ? confirmSkippedWaits(ctx) : undefined;
+  if (confirming !== undefined) suspend(() => wait(confirming));
   if (!isLasting || block?.isFresh !== true || !isUnprotected(ctx, block)) return;
   if (effects.allowsRetry && (block.hasOpenedChange || block.txn.hasWrites))
     suspend(() => beginOnlyRun(ctx, block));

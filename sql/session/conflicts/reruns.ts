@@ -186,7 +186,9 @@ export class Reruns implements ReservingSession {
 
   #takeFailed(): FailedRuns | undefined {
     const { block } = this.#ctx;
-    const failed = block?.txn.reservations.failed() ?? this.#refused;
+    // TXN-64: the next run waits for its locks, which is all that this one has lacked.
+    const runs = block?.txn.hasSkippedWait === true ? undefined : block?.txn.reservations.failed();
+    const failed = runs ?? this.#refused;
     this.#refused = undefined;
     if (block !== undefined) this.#wasImplicit = !block.isExplicit;
     return failed;

@@ -11,6 +11,8 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
 import { recordReservationWaits } from '../stats/record-conflict.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { confirmSkippedWaits } from './skipped-waits.ts';
 import { beginOnlyRun, needsOnlyRun } from './only-run.ts';
 import { protectRerun } from './protect-rerun.ts';
 import { takeTurn } from './table-modes.ts';
@@ -63,7 +65,10 @@ export function afterStatement(
 ): Steps<unknown> | undefined {
   if (ctx.statement?.facts?.waitedTableIds !== undefined)
     recordReservationWaits(ctx.shared, ctx.statement);
-  const releasing = block.txn.releaseSpareLocks();
+  const releasing =
+    ctx.statement?.isLone === true
+      ? thenMaybe(confirmSkippedWaits(ctx), () => block.txn.releaseSpareLocks())
+      : block.txn.releaseSpareLocks();
   if (needsOnlyRun(ctx, block) && block.txn.hasWrites) return protect(ctx, block, releasing);
   return releasing === undefined ? undefined : wait(releasing);
 }

@@ -32,9 +32,10 @@ import { nameRemover } from '../../binder/named-oids.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
-import { routineWantsNewerSnapshot, tryNewerSnapshot } from '../run/newer-snapshot.ts';
+import { routineWantsNewerSnapshot, tryNewerSnapshotInRoutine } from '../run/newer-snapshot.ts';
 import { type Frame, programFrame } from '../../plan/frame.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
+import { confirmSkippedWaits } from '../conflicts/skipped-waits.ts';
 import { needsOnlyRun } from '../conflicts/only-run.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 import type { ValueSample } from '../../optimize/expected-values.ts';
@@ -76,7 +77,7 @@ function* planAndRun(
   statement: NestedStatement<Plan>,
   caller: Caller,
 ): Steps<NestedRows> {
-  if (routineWantsNewerSnapshot(ctx)) yield* tryNewerSnapshot(must(ctx.block));
+  if (routineWantsNewerSnapshot(ctx)) yield* tryNewerSnapshotInRoutine(ctx);
   const first = statement.cachedPlan?.() ?? (yield* firstPlanOf(ctx, statement, false));
   const plan = first.classify ? yield* variantFor(ctx, statement, first) : first;
   return yield* new NestedRun(ctx, statement, plan, caller).flushAndStart();
@@ -438,6 +439,7 @@ export function* runUtility(
 ): Steps<NestedRows> {
   if (flushOuter !== undefined) yield* flushOuter();
   yield* inserts.write();
+  if (statement.parsed.statement.kind !== 'notify') yield* wait(confirmSkippedWaits(ctx));
   if (ctx.block !== undefined) ctx.block.routineAccessCount++;
   const { text, parsed, parameters } = statement;
   const { kind } = parsed.statement;
@@ -458,7 +460,7 @@ export function* runUtility(
   }
   // The statement may alter sequences, so it must start with none in use.
   if (kind !== 'fetch' && ctx.sequences.isInUse) yield* ctx.sequences.end();
-  if (routineWantsNewerSnapshot(ctx, usesRows)) yield* tryNewerSnapshot(must(ctx.block));
+  if (routineWantsNewerSnapshot(ctx, usesRows)) yield* tryNewerSnapshotInRoutine(ctx);
   const sink = new CollectingSink(ctx);
   const job = {
     text,

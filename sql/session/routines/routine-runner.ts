@@ -56,8 +56,6 @@ import { fold } from '../../routines/folding.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import { isStatementError } from '../../exec/triggers/trigger-host.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { Key } from '../../../base/span.ts';
-import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { BufferedInserts } from './buffered-inserts.ts';
 import type { LanguageOptions } from '../../routines/language-options.ts';
@@ -66,6 +64,8 @@ import { parsedText } from '../run/long-texts.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { SessionRoutines, EventFiring } from './session-routines.ts';
 import { afterCall, beforeCall } from '../conflicts/rule-enforcement.ts';
+import { checkBegunRoutines, checkFence, usesSnapshots } from './routine-fences.ts';
+import { confirmSkippedWaits } from '../conflicts/skipped-waits.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { requirePastExecute } from '../run/snapshot-rights.ts';
@@ -224,6 +224,7 @@ export class RoutineRunner implements SessionRoutines {
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
       if (!this.isRunning) this.#evalContext = undefined;
       const native = this.#ctx.shared.features.coordFunction(routine.body);
+      yield* wait(confirmSkippedWaits(this.#ctx));
       beforeCall(this.#ctx, `${routine.schema}.${name}`, native.rule);
       const result = yield* native.run(this.#ctx, args, { routine, types: call.types, pastTs });
       if (pastTs === undefined) afterCall(this.#ctx, native.rule);
@@ -266,7 +267,7 @@ export class RoutineRunner implements SessionRoutines {
       )
         return routine;
       try {
-        yield* this.checkSchemaFence(routine);
+        yield* this.checkSchemaFence(routine, routine.language !== 'internal');
         return routine;
       } catch (error) {
         if (!(error instanceof SchemaMismatch)) throw error;
@@ -275,13 +276,20 @@ export class RoutineRunner implements SessionRoutines {
     }
   }
 
-  *checkSchemaFence({ id, version }: RoutineDescriptor): Steps<void> {
+  *checkSchemaFence(routine: RoutineDescriptor, mayDefer = false): Steps<void> {
+    const { id } = routine;
     const block = this.#block;
     if (block.routinesInForce?.has(id) === true || block.catalog.isPrivate || isTemporaryId(id))
       return;
-    const key = (indexPrefix(id, 1) + ROW_END) as Key;
-    yield* wait(this.#ctx.shared.kv.latestGet(key, { tableId: id, version }, this.#ctx.signal));
+    if (mayDefer && this.#mayCheckLater(block)) (block.uncheckedRoutines ??= []).push(routine);
+    else yield* checkFence(this.#ctx, block, routine);
     (block.routinesInForce ??= new Set()).add(id);
+  }
+
+  /** By the end of the outermost routine, the statement usually has a snapshot, which makes the check free. */
+  #mayCheckLater({ txn }: TransactionBlock): boolean {
+    const { maySkipWaits, shared } = this.#ctx;
+    return maySkipWaits && txn.snapshotTs === undefined && usesSnapshots(shared.kv);
   }
 
   cachedRoutine(id: number, version = 0): RoutineDescriptor | undefined {
@@ -369,6 +377,9 @@ export class RoutineRunner implements SessionRoutines {
     try {
       if (running.length % CALLS_PER_STACK.value !== 0) yield* activation.run();
       else yield* wait(runOnFreshStack(activation));
+      const { block } = this.#ctx;
+      if (running.length === 1 && block?.uncheckedRoutines !== undefined)
+        yield* checkBegunRoutines(this.#ctx, block);
     } catch (error) {
       // A duplicate key among the buffered rows happened earlier, so that error takes precedence.
       if (isStatementError(error)) yield* this.inserts.write();
@@ -563,6 +574,7 @@ export class RoutineRunner implements SessionRoutines {
     // Moves wait for the routine's last commit, so that they do not use up the timeouts of its remaining work.
     const { afterCommit } = this.#block;
     this.#block.afterCommit = undefined;
+    yield* wait(confirmSkippedWaits(ctx));
     yield* how === 'commit' ? commitBlock(ctx) : rollBackAndWait(ctx);
     const block = ctx.beginBlock(false, { isReadOnly: modes?.readOnly });
     block.afterCommit = afterCommit;
@@ -580,6 +592,8 @@ export class RoutineRunner implements SessionRoutines {
 
   notice(notice: Notice): void {
     const { sink } = this.#ctx;
+    const confirming = confirmSkippedWaits(this.#ctx);
+    if (confirming !== undefined) waitFor(wait(confirming));
     if (sink !== undefined && this.event?.isRepeated !== true) this.#ctx.notice(sink, notice);
   }
 

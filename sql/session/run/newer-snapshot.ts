@@ -3,6 +3,8 @@
  * COMMITTED. The block's reads are validated first (TXN-13), so this never affects serializability. Queries of the
  * system catalogs are among those reads only in a block with a stable catalog.
  */
+import { must } from '../../../base/assert.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { KvError } from '../../../base/kv/kv-errors.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -60,11 +62,14 @@ export function canAdvance(block: TransactionBlock): boolean {
 }
 
 /** Returns the conflict that keeps the snapshot where it is, if there is one. */
-export function* tryNewerSnapshot(block: TransactionBlock): Steps<KvError | undefined> {
+export function* tryNewerSnapshot(
+  block: TransactionBlock,
+  to?: Timestamp,
+): Steps<KvError | undefined> {
   if (block.hasNewAdvisoryLock) block.copies?.releaseSnapshot(block.txn);
   block.isBehindAdvisoryLock ||= block.hasNewAdvisoryLock;
   block.hasNewAdvisoryLock = block.hasSkippedAdvance = false;
-  const conflict = yield* wait(block.txn.tryAdvance());
+  const conflict = yield* wait(block.txn.tryAdvance(to));
   if (conflict !== undefined) {
     block.stuckAt = block.txn.snapshotTs;
     return conflict;
@@ -72,6 +77,22 @@ export function* tryNewerSnapshot(block: TransactionBlock): Steps<KvError | unde
   block.isBehindAdvisoryLock = false;
   block.catalog.useNewest();
   return undefined;
+}
+
+/**
+ * Like `tryNewerSnapshot`, within a routine. A lone statement needs no gather after an advisory lock: the lock's messages
+ * have moved this node's clock above the commits of its previous holders, and all other new commits overlap the statement.
+ */
+export function tryNewerSnapshotInRoutine({
+  block,
+  statement,
+  shared,
+}: SessionWith<'block' | 'statement' | 'shared.kv'>): Steps<unknown> {
+  const isAfterLock = statement?.isLone === true && block?.hasNewAdvisoryLock === true;
+  return tryNewerSnapshot(
+    must(block),
+    isAfterLock && !block.hasSkippedAdvance ? shared.kv.now() : undefined,
+  );
 }
 
 /** Returns whether a name may have failed to resolve only because its object is newer than the block's snapshot. */

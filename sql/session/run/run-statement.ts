@@ -71,6 +71,8 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { SessionTracer } from '../stats/session-tracer.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { confirmSkippedWaits } from '../conflicts/skipped-waits.ts';
+import { isAbort } from '../../../base/kv/kv-errors.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import {
@@ -240,6 +242,8 @@ export class StatementLifecycle {
     const ctx = this.#ctx;
     const traits = job.parsed ? statementKind(job.parsed.statement.kind) : QUERY_TRAITS;
     const statement = this.#begin(job, traits);
+    if (mode.isAlone && ctx.block === undefined && this.replayer.unit !== undefined)
+      statement.isLone = mayBeLone(job, traits) && !ctx.reruns.isRerun;
     // The COMMIT of a block with seals has no timeout, because its client might overlook the error (TXN-63).
     const isTimed = !traits.endsBlock || ctx.block?.isSealed !== true || !ctx.block.txn.hasSeals;
     const timer = this.#timeout.start(job, isTimed);
@@ -506,6 +510,10 @@ export class StatementLifecycle {
   }
 }
 
+function mayBeLone({ parsed }: ClientJob, { dataStatement }: StatementTraits): boolean {
+  return dataStatement !== undefined || parsed?.statement.kind === 'do';
+}
+
 /** ACCESS-1: brings the node's roles up to date, as far as the statement needs that. */
 function updateRoles(ctx: SessionState, { roles }: StatementTraits): MaybePromise<void> {
   if (ctx.unconfirmedRoles !== undefined) {
@@ -529,11 +537,12 @@ async function confirmLogin(ctx: SessionState): Promise<void> {
 /** The errors of data, constraints, names and routines. */
 const DEFINITION_ERRORS = /^(2[23F]|42|P0)/;
 
-/** SCHEMA-2: returns a conflict instead of an error that an outdated definition may have caused. */
-function* confirmedError({ rights }: SessionState, error: unknown): Steps<unknown> {
-  if (!(error instanceof SqlError) || !DEFINITION_ERRORS.test(error.sqlState)) return error;
+/** Returns a conflict instead of an error that an outdated definition (SCHEMA-2) or a skipped wait may have caused. */
+function* confirmedError(ctx: SessionState, error: unknown): Steps<unknown> {
   try {
-    yield* wait(rights.confirm(true));
+    if (!ctx.signal.aborted && !isAbort(error)) yield* wait(confirmSkippedWaits(ctx));
+    if (error instanceof SqlError && DEFINITION_ERRORS.test(error.sqlState))
+      yield* wait(ctx.rights.confirm(true));
     return error;
   } catch (failure) {
     return failure;

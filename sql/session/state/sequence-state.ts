@@ -23,7 +23,7 @@ import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
 import { SequenceChanged } from '../../sequences/sequence-numbers.ts';
 import type { KnownSequence, TakenNumbers } from '../../sequences/sequence-numbers.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
-import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
+import { ANY_TABLE, type SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { type Timestamp, minTimestamp } from '../../../base/timestamp.ts';
@@ -85,14 +85,21 @@ const LOOKUPS_MAX = 100;
 
 interface DrawingSession {
   readonly signal: AbortSignal;
+  readonly maySkipWaits: boolean;
   readonly shared: { readonly kv: Pick<KvClient, 'now'> };
   readonly block:
     | {
         hasReadSession: boolean;
+        readonly hasSavepoints: boolean;
         readonly drawOrder: DrawOrder;
         readonly txn: Pick<
           SessionTxn,
-          'presumptions' | 'hasSeveralRanges' | 'snapshotTs' | 'takeSnapshot'
+          | 'presumptions'
+          | 'hasSeveralRanges'
+          | 'snapshotTs'
+          | 'takeSnapshot'
+          | 'hasWrites'
+          | 'lockCount'
         >;
         readonly sequences: BlockSequences | undefined;
       }
@@ -367,8 +374,8 @@ export class SequenceState implements SequenceHooks {
       this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence);
     const hasSnapshot = block?.txn.snapshotTs !== undefined;
     const opening = isRemote && !hasSnapshot ? this.#openAhead(block.txn) : undefined;
-    const read =
-      this.#hiddenIn === undefined ? undefined : this.unconfirmed.readFor(this.#hiddenIn);
+    const hiddenIn = this.#hiddenIn ?? (this.#isHiddenUntilCommit ? ANY_TABLE : undefined);
+    const read = hiddenIn === undefined ? undefined : this.unconfirmed.readFor(hiddenIn);
     pool.taken = yield* this.#retryIfChanged(name, pool, () =>
       this.#call(pool.sequence, (allocator) => allocator.allocate(pool.sequence, count, read)),
     );
@@ -384,6 +391,13 @@ export class SequenceState implements SequenceHooks {
     pool.snapshotTs = block?.txn.snapshotTs;
     pool.next = 0;
     pool.takenCount += pool.taken.values.length;
+  }
+
+  /** READ-3: the results of a lone statement stay on the node while it has a write or a lock. */
+  get #isHiddenUntilCommit(): boolean {
+    const { block, maySkipWaits } = this.#ctx;
+    if (!maySkipWaits || block === undefined || block.hasSavepoints) return false;
+    return block.txn.hasWrites || block.txn.lockCount > 0;
   }
 
   /**

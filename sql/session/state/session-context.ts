@@ -107,6 +107,8 @@ export interface SessionContext {
   /** The plan caches to use. They are the node's shared ones until the session has temporary objects. */
   readonly kept: PlanCaches;
   readonly routines: SessionRoutines;
+  /** True while the running statement is a lone one, and could still be retried (skipped-waits.ts). */
+  readonly maySkipWaits: boolean;
   /** Like `routines.isRunning`, but also valid in a session that cannot run routines. */
   readonly isInRoutine: boolean;
   readonly triggers: SessionTriggers;
@@ -235,6 +237,7 @@ type OfOneRun =
   | 'rights'
   | 'time'
   | 'routines'
+  | 'maySkipWaits'
   | 'isInRoutine'
   | 'triggers'
   | 'recorder'

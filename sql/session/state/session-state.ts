@@ -212,10 +212,23 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */
   readonly #mayRunAgain = (): boolean => {
     const { block } = this;
-    if (block === undefined || this.advisory.isInUse) return false;
-    if (block.log === undefined) return !block.isExplicit && this.effects.allowsRetry;
+    if (block === undefined) return false;
+    if (this.advisory.isInUse && !this.#isAfterAdvisoryLocks(block)) return false;
+    if (block.log === undefined)
+      return !block.isExplicit && this.effects.allowsRetry && this.sink?.hasSentResults() !== true;
     return block.log.refusal === undefined && this.settings.parsed.isReplayOn;
   };
+
+  get maySkipWaits(): boolean {
+    if (this.statement?.isLone !== true || !this.effects.allowsRetry) return false;
+    return this.sink?.hasSentResults() !== true;
+  }
+
+  /** Returns whether the snapshot has the commits of the locks' previous holders, and a retry would release the locks. */
+  #isAfterAdvisoryLocks({ hasNewAdvisoryLock, isBehindAdvisoryLock }: TransactionBlock): boolean {
+    if (this.statement?.isLone !== true || hasNewAdvisoryLock || isBehindAdvisoryLock) return false;
+    return !this.advisory.group.hasSessionLocks?.();
+  }
 
   constructor(
     shared: SharedState,

@@ -1,8 +1,8 @@
 /**
  * The sequence numbers that a session has taken from its own node's reserve, before a majority has confirmed that this
- * node still leads the sequence's range (READ-3). Only a plain INSERT takes such numbers. Its commit verifies them, so it
- * does not wait. Anything else that could show one to the client waits for the confirmation: a query, an error,
- * `RETURNING` in a block, or a change that reads their tables.
+ * node still leads the sequence's range (READ-3). A plain INSERT takes such numbers, and so does a lone statement
+ * (skipped-waits.ts). The commit verifies them, so neither waits. Anything else that could show one to the client waits
+ * for the confirmation: a later query, an error, `RETURNING` in a block, or a change that reads their tables.
  */
 import type { NonTransactionalRead, PendingConfirmation } from '../../../base/kv/confirmation.ts';
 import { requireConfirmed } from '../../../base/kv/confirmation.ts';

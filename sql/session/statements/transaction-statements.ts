@@ -296,9 +296,10 @@ export function* commitBlock(ctx: SessionContext, tag?: string): Steps<string | 
 /** ADVISORY-4: no participant verifies the locks of a block without writes. This request travels beside their release. */
 function verifyLocksOfReader(
   { advisory, shared }: SessionContext,
-  { isExplicit, txn }: TransactionBlock,
+  { isExplicit, hasRetakenLock, txn }: TransactionBlock,
 ): Promise<KvError | undefined> | undefined {
-  return isExplicit && !txn.hasWrites ? shared.kv.verifyAdvisoryLocks(advisory.group) : undefined;
+  const isDue = (isExplicit || hasRetakenLock) && !txn.hasWrites;
+  return isDue ? shared.kv.verifyAdvisoryLocks(advisory.group) : undefined;
 }
 
 function* runAll(tasks: Iterable<() => Steps<void>>): Steps<void> {
@@ -312,6 +313,8 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
   try {
     // READ-3: triggers and cursors could read the new rows, and no leader verifies those of a temporary table.
     if (block.hasUnchecked || ctx.portals.hasDeclared || ctx.temporary.isInUse)
+      yield* unconfirmed.confirm();
+    else if (unconfirmed.pending !== undefined && !block.txn.hasWrites)
       yield* unconfirmed.confirm();
     if (block.hasUnchecked) {
       // Deferred triggers can send notices and have effects, like a statement.

@@ -32,6 +32,8 @@ interface Held {
   readonly hold: KvAdvisoryLock;
   /** The mode in which the cluster-wide lock is held. Undefined until it has been acquired. */
   strength: AdvisoryLockStrength | undefined;
+  /** True if a lone statement has taken it for its transaction. The node may then keep it (ADVISORY-6). */
+  isOfLoneStatement: boolean;
   readonly counts: Readonly<Record<Scope, Record<AdvisoryLockStrength, number>>>;
 }
 
@@ -48,13 +50,15 @@ interface LockingSession {
   readonly idleness: Idleness;
   readonly turn: { end(): void; takeOfRole(): Promise<void> | undefined };
   readonly runner: { readonly isRunning: boolean } | undefined;
+  readonly statement: { readonly isLone: boolean } | undefined;
   readonly block:
     | {
         hasNewAdvisoryLock: boolean;
+        hasRetakenLock: boolean;
         readonly hasOpenedChange: boolean;
         readonly txn: Pick<
           SessionTxn,
-          'snapshotTs' | 'confirmLocks' | 'hasUsedTables' | 'hasWrites'
+          'snapshotTs' | 'confirmLocks' | 'tryPassLocks' | 'hasUsedTables' | 'hasWrites'
         >;
       }
     | undefined;
@@ -235,14 +239,17 @@ export class AdvisoryLocks implements AdvisoryHooks {
     // Wait for pending releases first. Otherwise the request could conflict with a lock that this session has just
     // released.
     yield* wait(this.#pendingReleases);
-    yield* wait(ctx.block?.txn.confirmLocks());
     const { name, strength } = taken;
+    const isLone = scope === 'transaction' && ctx.statement?.isLone === true;
+    if (isLone && this.#tryRetake(taken)) return true;
+    yield* wait(ctx.block?.txn.confirmLocks());
     const held = this.#held.get(name) ?? this.#add(name);
     const timeoutMs = ctx.settings.config.lockTimeoutMs;
     const how = { wait: isTry ? 'nowait' : 'block', timeoutMs, signal: ctx.signal } as const;
     try {
       yield* wait(held.hold.acquire(strength, how));
       held.strength = strength;
+      held.isOfLoneStatement = isLone;
       if (ctx.block?.txn.snapshotTs !== undefined) ctx.block.hasNewAdvisoryLock = true;
     } catch (error) {
       this.#releaseOrDowngrade(name);
@@ -253,16 +260,33 @@ export class AdvisoryLocks implements AdvisoryHooks {
     return true;
   }
 
-  #add(name: string): Held {
+  /** ADVISORY-6: takes a lock that the node has kept. The snapshot stays if it has all commits of earlier holders. */
+  #tryRetake({ name, strength }: Taken): boolean {
+    const { block } = this.#ctx;
+    if (block === undefined || this.#held.has(name) || !block.txn.tryPassLocks()) return false;
+    const hold = this.#lockOf(name);
+    const releasedTs = hold.retake(strength);
+    if (releasedTs === undefined) return false;
+    Object.assign(this.#add(name, hold), { strength, isOfLoneStatement: true });
+    block.hasRetakenLock = true;
+    if (releasedTs > (block.txn.snapshotTs ?? releasedTs)) block.hasNewAdvisoryLock = true;
+    this.#count(name, strength, 'transaction');
+    return true;
+  }
+
+  #lockOf(name: string): KvAdvisoryLock {
     const { options, shared } = this.#ctx;
-    const hold = shared.kv.advisoryLock(nameIn(shared.catalogCache.database, name), {
+    return shared.kv.advisoryLock(nameIn(shared.catalogCache.database, name), {
       group: this.group,
       processId: options.processId,
       onLost: () => options.onFatal(partitionedError()),
     });
+  }
+
+  #add(name: string, hold = this.#lockOf(name)): Held {
     const none = (): Record<AdvisoryLockStrength, number> => ({ share: 0, update: 0 });
     const counts = { session: none(), transaction: none() };
-    const held = { hold, strength: undefined, counts };
+    const held = { hold, strength: undefined, isOfLoneStatement: false, counts };
     this.#held.set(name, held);
     this.isInUse = true;
     this.group.hasAdvisoryLocks = true;
@@ -295,7 +319,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
       this.#held.delete(name);
       this.isInUse = this.#held.size > 0;
       this.group.hasAdvisoryLocks = this.isInUse;
-      this.#trackRelease(held.hold.release());
+      this.#trackRelease(held.hold.release(held.isOfLoneStatement));
     } else if (held.strength === 'update') {
       held.strength = 'share';
       this.#trackRelease(held.hold.downgrade());

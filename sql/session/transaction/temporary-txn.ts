@@ -318,6 +318,18 @@ export class TemporaryTxn implements SessionTxn {
     this.#txn.noteCommit();
   }
 
+  matchesFence(fenced: FencedKey): MaybePromise<boolean> {
+    return this.#txn.matchesFence(fenced);
+  }
+
+  tryPassLocks(): boolean {
+    return this.#txn.tryPassLocks();
+  }
+
+  get hasSkippedWait(): boolean {
+    return this.#txn.hasSkippedWait;
+  }
+
   confirmLocks(): MaybePromise<void> {
     return this.#txn.confirmLocks();
   }

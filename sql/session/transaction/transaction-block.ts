@@ -40,6 +40,7 @@ import type { CopyState } from '../conflicts/copy-state.ts';
 import { DrawOrder } from '../conflicts/draw-order.ts';
 import type { Moment } from '../state/message-time.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
+import type { RoutineVersion } from '../routines/routine-fences.ts';
 import type { BlockVersions } from '../versions/block-versions.ts';
 
 const SAVEPOINTS_MAX = 10000;
@@ -74,6 +75,8 @@ export class TransactionBlock {
   readonly drawOrder: DrawOrder;
   /** True if the block has acquired an advisory lock since it last tried to advance its snapshot. */
   hasNewAdvisoryLock = false;
+  /** True if it has taken an advisory lock that its node had kept, without asking the other nodes (ADVISORY-6). */
+  hasRetakenLock = false;
   /** True if such an advance has failed, until one succeeds. The snapshot may lack what the lock's previous holder has committed. */
   isBehindAdvisoryLock = false;
   /** The snapshot at which an advance has last failed. */
@@ -125,6 +128,8 @@ export class TransactionBlock {
   exported: ExportedSnapshot | undefined;
   /** IDs of the routines whose cached version has been confirmed as the newest during this block. */
   routinesInForce: Set<number> | undefined;
+  /** Those of them that a lone statement has begun before that check. */
+  uncheckedRoutines: RoutineVersion[] | undefined;
   /** The transaction modes inherited through COMMIT AND CHAIN or ROLLBACK AND CHAIN. */
   chainedModes: TransactionModes | undefined;
   /**

@@ -206,7 +206,10 @@ function makeOpeningRounds(
   contention: ContentionTracker,
 ): OpeningRounds {
   const { self, env, hlc, clock, transport, store, accepts } = parts;
-  const closer = new RangeCloser({ self, hlc, clock, store, accepts, contention }, transport);
+  const closer = new RangeCloser(
+    { self, hlc, scheduler: env.scheduler, clock, store, accepts, contention },
+    transport,
+  );
   return new OpeningRounds({
     self,
     env,

@@ -65,6 +65,7 @@ import { LeaderFitnessMonitor } from './leader-fitness-monitor.ts';
 import type { Gateway } from './gateway.ts';
 import { makeGateway } from './gateway.ts';
 import { Membership } from './membership.ts';
+import { RecentReleases } from '../../../cluster/leader/locks/recent-releases.ts';
 import { ClaimMemory } from '../../../cluster/leader/reservations/granted-claims.ts';
 import type { Admission, NodePorts } from './node-ports.ts';
 import { OutageDetector } from './outage-detector.ts';
@@ -496,6 +497,7 @@ export abstract class KvNode {
         isDiskNearlyFull: ({ replicas }) => this.disks.isNearlyFullIn(replicas),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
         claimMemory: new ClaimMemory(this.#txnRoom),
+        releases: new RecentReleases(this.hlc),
         decodeFilter: (bytes, budget) =>
           this.kv.decodeFilter(bytes, budget, (value) => readWithoutWaiting(this.mvcc, value)),
         recover: (attemptId, anchor, span) =>

@@ -25,6 +25,7 @@ function first(request: FirstAccess['request'], ...facts: Partial<FirstAccess>[]
     hasRounds: true,
     clock: 'idle',
     expectsRemoteReads: true,
+    expectsReadsAfterLock: false,
     expectsEarlySuccess: true,
     expectsOpenRanges: false,
   };
@@ -80,6 +81,9 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [first('read', ALONE, { replica: 'none' }), 'onlyRead', 'request/leader/'],
   [first('read', FAR), 'earlyRead', 'both/leader/'],
   [first('lock', ONE), 'lockAsGather', 'request/leader/locks'],
+  [first('lock', ONE, { expectsReadsAfterLock: true }), 'lockBesideClosing', 'both/leader/closing'],
+  [{ kind: 'lone lock', isClosed: true }, 'skippedWait', '//'],
+  [{ kind: 'lone lock', isClosed: false }, 'lockForValues', '/leader/locks'],
   [first('lock', ALONE), 'onlyLock', 'request/leader/locks'],
   [first('lock', BUSY), 'lockBesideRound', 'both/leader/locks'],
   [first('lock', FAR), 'earlyLock', 'both/leader/locks'],
@@ -154,7 +158,8 @@ it('plans only what the layout and the mode allow', () => {
   const isAllowed = (access: Access): boolean => {
     const { snapshot, trains } = planAccess(access);
     if (access.kind === 'presumed') return trains === undefined;
-    if (access.kind === 'read' || access.kind === 'prefetch') return snapshot === undefined;
+    if (access.kind === 'read' || access.kind === 'prefetch' || access.kind === 'lone lock')
+      return snapshot === undefined;
     if (access.kind === 'write') {
       const maySkip =
         access.earlierLocks === 'same' || (access.isModeOptimistic && access.mayBeOptimistic);

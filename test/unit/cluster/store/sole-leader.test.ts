@@ -1,7 +1,6 @@
 /** CLOCK-5: tests when a node may assume that it leads every range. */
 import { describe, expect, it } from 'vitest';
 import { LeaderState } from '../../../../cluster/leader/leader-state.ts';
-import type { ReservationEnv } from '../../../../cluster/leader/reservations/reservation-table.ts';
 import { leadsEverything } from '../../../../cluster/store/sole-leader.ts';
 import type { Span } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
@@ -20,7 +19,8 @@ function range(start: string, end: string, leader?: LeaderState, hasLease = true
 }
 
 const all = (...ranges: Range[]): ReadonlyMap<number, Range> => new Map(ranges.entries());
-const leader = (): LeaderState => new LeaderState(1, 1, {} as ReservationEnv);
+const leader = (): LeaderState =>
+  new LeaderState(1, 1, { env: {} } as ConstructorParameters<typeof LeaderState>[2]);
 
 describe('leadsEverything', () => {
   it('is true when the node leads every range, listed in any order', () => {

@@ -1,0 +1,36 @@
+/**
+ * A *lone statement* is a whole transaction that runs for the first time, and can be retried. It need not wait for what
+ * will be verified later: its row locks (TXN-64), its sequence numbers (READ-3), and the versions of its routines.
+ *
+ * Anything that a retry could not take back must come after `confirmSkippedWaits`: an error, a notice, a lasting effect,
+ * or the rows of a suspended portal.
+ */
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { type Steps, run, wait } from '../../../base/steps.ts';
+import {
+  type FencePorts,
+  type FencedBlock,
+  checkBegunRoutines,
+} from '../routines/routine-fences.ts';
+import type { UnconfirmedNumbers } from '../state/unconfirmed-numbers.ts';
+
+type Block = FencedBlock & { readonly txn: Pick<SessionTxn, 'hasSkippedWait' | 'confirmLocks'> };
+
+interface Ports extends FencePorts {
+  readonly block: Block | undefined;
+  readonly statement: { readonly isLone: boolean } | undefined;
+  readonly sequences: { readonly unconfirmed: UnconfirmedNumbers };
+}
+
+/** Returns undefined if there is nothing to wait for. Throws a conflict if the statement should have waited. */
+export function confirmSkippedWaits(ctx: Ports): MaybePromise<void> {
+  const { block, statement } = ctx;
+  return statement?.isLone === true && block !== undefined ? run(confirm(ctx, block)) : undefined;
+}
+
+function* confirm(ctx: Ports, block: Block): Steps<void> {
+  if (block.txn.hasSkippedWait) yield* wait(block.txn.confirmLocks());
+  yield* ctx.sequences.unconfirmed.confirm();
+  yield* checkBegunRoutines(ctx, block);
+}
