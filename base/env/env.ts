@@ -25,6 +25,8 @@ export interface Clock {
   suspendedMs?(): number;
   /** Measures time slices instead of `monotonicMs`. A clock that stands still during computation must provide it. */
   workMs?(): number;
+  /** The CPU time that the event loop's thread has used. */
+  cpuMs?(): number;
 }
 
 export interface Random {

@@ -41,7 +41,8 @@ export class Machines {
     this.simulated.setLatency((RACK.rttMs + added.rttMs) / 2);
     for (const machine of machines) {
       machine.syncDelayMs = () => RACK.syncDelayMs + added.syncDelayMs;
-      must(machine.process).cpu = new SimCpu(world, SYSTEM_CALLS, timer);
+      const cpu = (must(machine.process).cpu = new SimCpu(world, SYSTEM_CALLS, timer));
+      machine.clock.cpuMs = () => cpu.busyMs;
     }
   }
 

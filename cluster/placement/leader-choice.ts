@@ -7,7 +7,8 @@
  * 3. Balance: among equally good voters, round robin by range id, so that all lead about the same number of ranges.
  *
  * A leader in the right location stays unless another node would save its clients clearly more than a leadership
- * transfer costs them. When all nodes are close together no node does, so leaders stay spread out.
+ * transfer costs them. When all nodes are close together no node does, and only CPU time can be a reason to move
+ * (gateway-moves.ts).
  */
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { isAt } from '../../base/kv/leader-preference.ts';
@@ -70,6 +71,14 @@ export function betterLeader(range: LedRange): Choice | undefined {
   if (wait - least < between * SAVED_MIN_SHARE) return undefined;
   const why = `the average request latency would fall from ${formatMs(wait)} to ${formatMs(least)}`;
   return { leader: best, reason: 'use', why };
+}
+
+/** Returns whether the range's preference and its clients' latency allow both the leader and `other`. */
+export function isEquallyNear(range: LedRange, other: NodeId): boolean {
+  const { leader, voters } = range;
+  const able = voters.filter(({ nodeId, canLead }) => canLead || nodeId === leader);
+  const { nearest } = rankCandidates(range, able);
+  return nearest.includes(leader) && nearest.includes(other);
 }
 
 /** Returns the best successor for a leader that is giving up the range, or undefined if no voter can take over. */

@@ -5,7 +5,8 @@
  *
  * Leadership is not transferred to a node that has just reconnected, or by a leader that was just elected. Otherwise a
  * node that is shutting down would get back the ranges it just gave away, and a flapping node would interrupt its
- * ranges with every failure. Leadership follows client traffic at most once a minute, and only after a lasting shift.
+ * ranges with every failure. Leadership follows client traffic to a distant node at most once a minute, and only after a
+ * lasting shift. A transfer to a near node takes only milliseconds, so it comes sooner (gateway-moves.ts).
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Key } from '../../base/span.ts';
@@ -16,8 +17,11 @@ import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { Distances } from '../transport/distances.ts';
 import type { Choice, LedRange, RangeUse } from './leader-choice.ts';
-import { betterLeader, nextLeader } from './leader-choice.ts';
+import { betterLeader, isEquallyNear, nextLeader } from './leader-choice.ts';
+import { GatewayMoves } from './gateway-moves.ts';
+import type { Transport } from '../transport/transport.ts';
 import type { LeaderStats, RequestCounts } from './leader-stats.ts';
+import { REQUESTS_MIN, countOf, mainGatewayIn } from './leader-stats.ts';
 import type { RangeRules } from './range-rules.ts';
 import { preferenceOf } from './range-rules.ts';
 import { threshold } from '../../base/thresholds.ts';
@@ -26,6 +30,7 @@ export interface LeaderManagerPorts {
   readonly env: Env;
   readonly self: NodeId;
   readonly store: Store;
+  readonly transport: Pick<Transport, 'ask' | 'register'>;
   readonly localityOf: (node: NodeId) => string | undefined;
   /**
    * Returns true if the peer reaches at least as many nodes as this node does, and its wall clock is trusted (CLOCK-4).
@@ -34,6 +39,7 @@ export interface LeaderManagerPorts {
   readonly rules: () => RangeRules;
   readonly splitAt: (key: Key) => Promise<void>;
   readonly distances: Distances;
+  /** The shortcut `gathered-leaders`. */
   readonly reportsPartners: boolean;
   /** Returns whether some members have no replica of the range. */
   readonly hasSpareNodes: (group: RaftGroup) => boolean;
@@ -54,8 +60,6 @@ const MOVES_MAX = threshold('leader-manager.MOVES_MAX', 32, 1);
 
 /** Length of the period over which requests are counted. */
 const PERIOD_MS = 10_000;
-/** Minimum number of requests in a period for the counts to be meaningful. */
-const REQUESTS_MIN = 10;
 /** Number of consecutive periods whose traffic must favor another node before leadership is transferred. */
 const PERIODS_MIN = 3;
 /** Minimum time that a node leads a range before traffic can move the leadership again. */
@@ -63,6 +67,7 @@ const STAY_MS = 60_000;
 
 export class LeaderManager {
   readonly #ports: LeaderManagerPorts;
+  readonly #gatewayMoves: GatewayMoves;
   readonly #upSinceMs = new Map<NodeId, number>();
   #polledMs = Number.NEGATIVE_INFINITY;
   #periodSinceMs = Number.NEGATIVE_INFINITY;
@@ -72,6 +77,12 @@ export class LeaderManager {
 
   constructor(ports: LeaderManagerPorts) {
     this.#ports = ports;
+    this.#gatewayMoves = new GatewayMoves({
+      ...ports,
+      mayLead: (group, node, counts) => this.#mayLeadForCpu(group, node, counts),
+      transfer: (group, leader) =>
+        this.#transferLeadership(group, { leader, why: 'most requests arrive through that node' }),
+    });
   }
 
   onPeerChange(peer: NodeId, isUp: boolean): void {
@@ -91,6 +102,7 @@ export class LeaderManager {
       distances.renew();
     }
     this.#rules = this.#ports.rules();
+    this.#gatewayMoves.poll([...store.quiet.awake()], now);
     let moves = 0;
     const isAllDue = isPeriodOver || this.#rules.preferences.size > 0;
     for (const group of isAllDue ? store.groups() : store.quiet.awake()) {
@@ -142,9 +154,7 @@ export class LeaderManager {
   /** Returns the node through which two thirds of the range's recent requests arrived, if there is one. */
   mainGatewayOf({ replica }: RaftGroup): NodeId | undefined {
     const counts = replica.leaderState?.watch.last;
-    const total = counts === undefined ? 0 : countOf(counts);
-    if (counts === undefined || total < REQUESTS_MIN) return undefined;
-    return [...counts.requests].find(([, times]) => times * 3 >= total * 2)?.[0];
+    return counts && mainGatewayIn(counts);
   }
 
   /**
@@ -156,6 +166,15 @@ export class LeaderManager {
     const isAble = this.#eligibleFollowers(group, env.clock.monotonicMs()).includes(to);
     if (isAble) store.transferLeadership(group, to);
     return isAble;
+  }
+
+  #mayLeadForCpu(group: RaftGroup, node: NodeId, counts: RequestCounts): boolean {
+    const { env, reportsPartners } = this.#ports;
+    const { leaderState: leader } = group.replica;
+    const now = env.clock.monotonicMs();
+    if (!reportsPartners || leader?.isOpen !== true) return false;
+    if (now - (leader.watch.sinceMs ?? now) < STEADY_MS) return false;
+    return isEquallyNear(this.#rangeAs(group, this.#eligibleFollowers(group, now), counts), node);
   }
 
   #betterLeader(group: RaftGroup, now: number): Choice | undefined {
@@ -175,28 +194,27 @@ export class LeaderManager {
       .filter((peer) => isSteady(peer) && !lagging.includes(peer) && isFit(peer));
   }
 
-  #rangeAs(group: RaftGroup, able: readonly NodeId[]): LedRange {
+  #rangeAs(group: RaftGroup, able: readonly NodeId[], counts?: RequestCounts): LedRange {
     const { self: leader, localityOf } = this.#ports;
     const { rangeId, replicas } = group.state.descriptor;
     const voters = replicas.map((nodeId) => {
       return { nodeId, locality: localityOf(nodeId), canLead: able.includes(nodeId) };
     });
     const preference = this.#preferenceOf(group);
-    return { rangeId, leader, voters, preference, use: this.#useOf(group) };
+    return { rangeId, leader, voters, preference, use: this.#useOf(group, counts) };
   }
 
   #preferenceOf({ state }: RaftGroup): readonly string[] {
     return preferenceOf(this.#rules, state.descriptor);
   }
 
-  #useOf({ replica }: RaftGroup): RangeUse | undefined {
-    const counts = replica.leaderState?.watch.last;
+  #useOf({ replica }: RaftGroup, counts = replica.leaderState?.watch.last): RangeUse | undefined {
     if (counts === undefined || countOf(counts) < REQUESTS_MIN) return undefined;
     const { distances } = this.#ports;
     return { ...counts, roundTripMs: (one, other) => distances.roundTripMs(one, other) };
   }
 
-  #transferLeadership(group: RaftGroup, { leader: to, why }: Choice): void {
+  #transferLeadership(group: RaftGroup, { leader: to, why }: Omit<Choice, 'reason'>): void {
     this.#ports.env.log.info({ range: group.rangeId, to, why }, 'leaders: transferring leadership');
     this.#ports.store.transferLeadership(group, to);
   }
@@ -238,10 +256,4 @@ function isDue(
   if (!isPeriodOver) return false;
   watch.fartherCount = choice === undefined ? 0 : watch.fartherCount + 1;
   return watch.fartherCount >= PERIODS_MIN && now - (watch.sinceMs ?? now) >= STAY_MS;
-}
-
-function countOf({ requests }: RequestCounts): number {
-  let count = 0;
-  for (const times of requests.values()) count += times;
-  return count;
 }

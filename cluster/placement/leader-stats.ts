@@ -29,6 +29,24 @@ export interface RequestCounts {
  */
 const SAMPLED_ROWS_MAX = threshold('leader-stats.SAMPLED_ROWS_MAX', 100, 2);
 
+const NO_COUNTS: RequestCounts = { requests: new Map(), commits: 0, shared: 0 };
+
+/** Fewer requests allow no conclusions. */
+export const REQUESTS_MIN = 10;
+
+export function countOf({ requests }: Pick<RequestCounts, 'requests'>): number {
+  let count = 0;
+  for (const times of requests.values()) count += times;
+  return count;
+}
+
+/** Returns the node through which two thirds of the requests arrived, if there is one. */
+export function mainGatewayIn(counts: RequestCounts): NodeId | undefined {
+  const total = countOf(counts);
+  if (total < REQUESTS_MIN) return undefined;
+  return counts.requests.entries().find(([, times]) => times * 3 >= total * 2)?.[0];
+}
+
 export class LeaderStats {
   /** Monotonic time at which leader placement first saw this leadership. */
   sinceMs: number | undefined;
@@ -36,6 +54,9 @@ export class LeaderStats {
   last: RequestCounts | undefined;
   /** Number of consecutive periods in which another node would have been clearly closer to the clients. */
   fartherCount = 0;
+  /** The main gateway of the last poll, and for how many polls it has been that (gateway-moves.ts). */
+  gateway: NodeId | undefined;
+  gatewayPolls = 0;
   /** Number of commits that this leader has proposed. */
   proposed = 0;
   /** Size of the keys and values that this leader has proposed or staged, before compression. */
@@ -44,6 +65,8 @@ export class LeaderStats {
   #requests = new Map<NodeId, number>();
   #commits = 0;
   #shared = 0;
+  /** The period's counts at the last call of `takeRecent`. */
+  #taken: RequestCounts = NO_COUNTS;
   #rounds = 0;
   readonly #readKeys = new KeySamples();
   readonly #commitKeys = new KeySamples();
@@ -63,7 +86,9 @@ export class LeaderStats {
     } else if (request.kind === 'scan' && this.#readKeys.isDue()) {
       this.#readKeys.note([], [request.span]);
     }
-    this.#requests.set(from, (this.#requests.get(from) ?? 0) + 1);
+    // The leader reads a sequence on behalf of the node that has asked for a number.
+    const gateway = request.kind === 'get' ? (request.voter?.node ?? from) : from;
+    this.#requests.set(gateway, (this.#requests.get(gateway) ?? 0) + 1);
   }
 
   /**
@@ -104,10 +129,29 @@ export class LeaderStats {
     return { reads: this.#readKeys.take(), commits: this.#commitKeys.take() };
   }
 
+  /** Returns the counts since the last call, within the current period. */
+  takeRecent(): RequestCounts {
+    const { requests, commits, shared } = this.#taken;
+    this.#taken = {
+      requests: new Map(this.#requests),
+      commits: this.#commits,
+      shared: this.#shared,
+    };
+    const recent = this.#requests
+      .entries()
+      .map(([node, times]) => [node, times - (requests.get(node) ?? 0)] as const);
+    return {
+      requests: new Map(recent),
+      commits: this.#commits - commits,
+      shared: this.#shared - shared,
+    };
+  }
+
   /** Saves the current counts in `last` and starts a new period. */
   endPeriod(): void {
     this.last = { requests: this.#requests, commits: this.#commits, shared: this.#shared };
     this.#requests = new Map();
+    this.#taken = NO_COUNTS;
     this.#commits = 0;
     this.#shared = 0;
   }

@@ -453,6 +453,13 @@ export const MESSAGES = {
     route: 'controller to leader',
     purpose: 'Transfer leadership.',
   }),
+  placementOffer: call<number, boolean>({
+    name: 'placement.offer',
+    since: SAFE_DEFAULTS_VERSION,
+    timeoutMs: 1000,
+    route: 'leader to gateway',
+    purpose: "Ask whether the node can spare this share of its CPU time for a range's leadership.",
+  }),
   placementExplain: call<ReportRequest, readonly ReplicaReport[]>({
     name: 'placement.explain',
     timeoutMs: 2000,

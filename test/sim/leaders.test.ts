@@ -1,5 +1,5 @@
 /** Tests leader placement: leadership moves to the preferred nodes, and returns there after failures. */
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { ClusterOptions } from '../../src/app/sim/cluster.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
@@ -127,4 +127,57 @@ it('do not move when two nodes use them equally', async () => {
 
 it("stay on their table's preferred node, wherever the clients are", async () => {
   expect((await use([0, 0, 100], 'node=1')).leaders).toEqual(['1']);
+});
+
+describe('on a fast network', () => {
+  /** Returns the leader of the only range after ten seconds of statements, which go to the nodes in turn. */
+  async function leaderAfter(
+    text: string,
+    nodes: readonly number[],
+    prepare: (setting: Setting) => unknown = () => undefined,
+    options: Partial<ClusterOptions> = {},
+  ): Promise<string> {
+    const setting = await start([undefined, undefined, undefined], options);
+    const { world, cluster, query, leaders } = setting;
+    await query('CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t (n) VALUES (0)');
+    await query('ALTER RANGE 1 TRANSFER LEADER TO 2');
+    await world.run(25_000);
+    await prepare(setting);
+    const clients: SimClient[] = [];
+    for (const id of nodes) clients.push(await world.settle(SimClient.connect(world, cluster, id)));
+    for (let i = 0, endMs = world.nowMs + 10_000; world.nowMs < endMs; i++) {
+      await world.settle(clients[i % clients.length]!.query(text));
+      await world.run(50);
+    }
+    return leaders('t', 0);
+  }
+  const READ = 'SELECT n FROM t WHERE id = 1';
+  const busy =
+    (...shares: number[]) =>
+    ({ world, cluster }: Setting): void =>
+      shares.forEach((share, i) => (cluster.at(i + 1).clock.cpuMs = () => share * world.nowMs));
+
+  it.each([READ, 'INSERT INTO t (n) VALUES (1)', 'BEGIN; UPDATE t SET n = 1 WHERE id = 1; COMMIT'])(
+    'move to the only client within ten seconds, for %s',
+    async (text) => expect(await leaderAfter(text, [1])).toBe('1'),
+  );
+
+  it('stay for clients that use two nodes equally', async () => {
+    expect(await leaderAfter(READ, [1, 3])).toBe('2');
+  });
+
+  it('move to a busy node only if it has room for their work', async () => {
+    const after = (leaderShare: number) => leaderAfter(READ, [1], busy(0.7, leaderShare));
+    expect([await after(0.2), await after(0.6)]).toEqual(['1', '2']);
+  });
+
+  it('stay where their table prefers, or without the shortcut', async () => {
+    const prefer = async ({ query, world }: Setting): Promise<void> => {
+      await query("ALTER TABLE t LEADER PREFERENCE 'node=2'");
+      await world.run(10_000);
+    };
+    const off = { settings: { shortcutsOff: ['gathered-leaders'] } } as const;
+    expect(await leaderAfter(READ, [1], prefer)).toBe('2');
+    expect(await leaderAfter(READ, [1], undefined, off)).toBe('2');
+  });
 });

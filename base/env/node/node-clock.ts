@@ -84,6 +84,10 @@ export function realClock(): Clock {
   return {
     wallMs: fineWallClock(wholeMs, monotonicMs),
     monotonicMs,
+    cpuMs: () => {
+      const { user, system } = process.threadCpuUsage();
+      return (user + system) / 1000;
+    },
     suspendedMs: suspendedClock(wholeMs, systemUptimeMs, monotonicMs),
     bootMs: bootClock(wholeMs, systemUptimeMs, monotonicMs),
   };

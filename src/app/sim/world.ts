@@ -196,6 +196,7 @@ export class SimClock implements Clock {
   readonly rate: number;
   /** Offset of the wall clock. Positive means that it is ahead. */
   skewMs: number;
+  cpuMs = (): number => 0;
   #suspendedMs = 0;
   #suspendedAt: number | undefined;
   #frozenMs = 0;
