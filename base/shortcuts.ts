@@ -24,10 +24,6 @@ export const SHORTCUTS = [
   'read-leases',
   /** An autocommit statement leaves its uniqueness and foreign key checks to its commit (TXN-34, TXN-1). */
   'presumed-checks',
-  /** A transaction borrows the sequences that it will probably use (TXN-37). */
-  'sequence-loans',
-  /** When many nodes use sequences, other nodes than the catalog's leader serve them and combine requests (TXN-51). */
-  'sequence-keepers',
   /** Writers skip the range of a partitioned table that this node has created (RANGE-7, RANGE-8). */
   'partition-fences',
   /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */
@@ -38,8 +34,6 @@ export const SHORTCUTS = [
   'optimistic-clauses',
   /** The version of a routine is checked at the snapshot, and not at the leader (SCHEMA-2). */
   'snapshot-fences',
-  /** After a conflict in a secondary index, a scan is validated by its conditions on the table's rows (TXN-20). */
-  'predicate-reads',
   /** The schema changes of one transaction request a table's lock only once, and not for further new objects. */
   'reused-table-locks',
   /** The range of a hot row votes after the other participants, so that its update can stay deferred (TXN-8). */

@@ -124,8 +124,6 @@ export const RULES = [
   'TXN-31 first lock',
   'TXN-31 holders',
   'TXN-37',
-  'TXN-37 expiry',
-  'TXN-37 write',
   'TXN-51',
   'TXN-51 expiry',
   'TXN-51 setval',

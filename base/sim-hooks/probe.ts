@@ -141,8 +141,6 @@ export const PROBES = [
   'seal: a request waited',
   'seal: an optimistic lock was not available',
   'seal: given up in a cycle',
-  'sequence: a loan was recalled',
-  'sequence: a value came from a loan',
   'snapshot: a chunk was sent again',
   'snapshot: installed',
   'snapshot: older than a tombstone',

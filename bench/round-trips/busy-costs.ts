@@ -51,7 +51,6 @@ export async function measureBusy(
   scenario: Scenario,
   nodes: number,
   shortcutsOff: Shortcut[],
-  usesLeases = false,
 ): Promise<Measurement> {
   const data = must(BUSY_DATA.find(({ scenarios }) => scenarios.includes(scenario)));
   const { samples, violations } = await simulateCluster(
@@ -64,7 +63,6 @@ export async function measureBusy(
       warmUpSeconds: 0,
       latency: undefined,
       shortcutsOff,
-      usesLeases,
       timerOf: (machines) => new CostModel(machines),
     },
   );

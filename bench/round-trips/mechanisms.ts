@@ -9,9 +9,6 @@ export const MECHANISMS = [...SHORTCUTS, 'batched-lookups', 'runahead'] as const
 
 export type Mechanism = (typeof MECHANISMS)[number];
 
-/** These do nothing without `--reads lease`, and are measured with it. */
-export const NEED_LEASES: readonly Mechanism[] = ['sequence-loans', 'sequence-keepers'];
-
 /** `measure` must start its nodes without the shortcuts that it receives. */
 export function without<T>(name: Mechanism, measure: (off: Shortcut[]) => Promise<T>): Promise<T> {
   if (name !== 'batched-lookups' && name !== 'runahead') return measure([name]);

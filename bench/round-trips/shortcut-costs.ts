@@ -47,15 +47,14 @@ export interface Trial {
   readonly workload: Workload;
   readonly layout: TrialLayout;
   readonly seed: number;
-  readonly usesLeases?: boolean;
   readonly calls: Pick<CallCounter, 'take'>;
 }
 
 export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Promise<Measurement> {
-  const { workload, layout, seed, calls, usesLeases = false } = trial;
+  const { workload, layout, seed, calls } = trial;
   const { nodes, isSplit, rttMs = RTT_MS } = layout;
   const { busyRequests } = PLACEMENT;
-  const settings = { autovacuum: false, autoSplit: false, busyRequests, shortcutsOff, usesLeases };
+  const settings = { autovacuum: false, autoSplit: false, busyRequests, shortcutsOff };
   const simulated = await SimulatedCluster.start(seed, nodes, settings);
   if (workload.usesPlacement !== true) simulated.stopPlacement();
   const measure = async (): Promise<Measurement> => {

@@ -43,11 +43,12 @@ const READ_WRITE = block('read-write', 'a read of a row and its update', async (
   await sql('UPDATE products SET price = $2 WHERE id = $1', id, Number(price) + 1);
 });
 
+/** The explicit lock makes all writers of its table wait for their locks. */
 const PIPELINE = autocommit('pipeline', 'a lock and five updates, sent at once', (sql, draw) => {
   const ids = Array.from({ length: 6 }, () => draw.row());
   return Promise.all([
     sql('BEGIN'),
-    sql('SELECT name FROM customers WHERE id = $1 FOR UPDATE', ids.pop()),
+    sql('SELECT price FROM products WHERE id = $1 FOR UPDATE', ids.pop()),
     ...ids.map((id) => sql('UPDATE products SET price = price + 1 WHERE id = $1', id)),
     sql('COMMIT'),
   ]);
@@ -83,21 +84,6 @@ const NOTES = {
 const ADD_NOTE = autocommit('tenant', 'insert into a partition', (sql, draw) =>
   sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique()),
 );
-
-const BOOKINGS = {
-  setUp: [
-    'CREATE TABLE bookings (id int PRIMARY KEY, room int, guest int)',
-    'CREATE INDEX ON bookings (room)',
-  ],
-  splits: { bookings: '(0), (1000000000)' },
-};
-/** Clients scan and extend the same part of an index, but no client's row matches another client's query. */
-const BOOK = block('booking', 'a check and an insert', async (sql, draw) => {
-  const guest = draw.row();
-  const room = Math.ceil(guest / CLIENTS);
-  await sql('SELECT count(*) FROM bookings WHERE room = $1 AND guest = $2', room, guest);
-  await sql('INSERT INTO bookings VALUES ($1, $2, $3)', draw.unique(), room, guest);
-});
 
 const EMPTY_TABLES = {
   setUp: Array.from({ length: CLIENTS }, (_, i) => `CREATE TABLE t${i} (id int PRIMARY KEY)`),
@@ -140,7 +126,6 @@ export const WORKLOADS: readonly Workload[] = [
   workloadOf(SHOP, NOTIFY),
   workloadOf(SHOP, HEARD_NOTIFY),
   workloadOf(NOTES, ADD_NOTE),
-  workloadOf(BOOKINGS, BOOK),
   { ...workloadOf(EMPTY_TABLES, MIGRATE), runs: 2 * CLIENTS },
 ];
 
@@ -161,16 +146,13 @@ export const CASES: Readonly<Record<Mechanism, Cases>> = {
   gossip: [['key'], ['24-split']],
   'batched-decisions': [['insert'], THREE],
   'read-leases': [['reads'], SIX],
-  'presumed-checks': [['insert'], THREE],
-  'sequence-loans': [['order'], ONE],
-  'sequence-keepers': [['event'], BUSY],
+  'presumed-checks': [['insert'], SIX],
   'partition-fences': [['tenant'], THREE],
   'gathered-leaders': [['placed-order'], THREE],
   'optimistic-locks': [['order'], THREE],
   'optimistic-clauses': [['job'], ONE],
   'snapshot-fences': [['job'], ONE],
   'kept-locks': [['job'], ONE],
-  'predicate-reads': [['booking'], THREE],
   'reused-table-locks': [['migration'], THREE],
   'last-vote': [['tpcb'], THREE],
   'overlapped-claims': [['read-write'], THREE],

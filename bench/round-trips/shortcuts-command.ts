@@ -11,7 +11,7 @@ import { LAYOUTS } from '../layouts/layouts.ts';
 import { meanOf } from '../statistics.ts';
 import { aligned, print } from '../table.ts';
 import { BUSY_WORKLOADS, measureBusy } from './busy-costs.ts';
-import { MECHANISMS, NEED_LEASES, without } from './mechanisms.ts';
+import { MECHANISMS, without } from './mechanisms.ts';
 import type { Cost, Measurement, TrialLayout } from './shortcut-costs.ts';
 import { measureTrial } from './shortcut-costs.ts';
 import { CASES, WORKLOADS } from './shortcut-workloads.ts';
@@ -47,7 +47,7 @@ export async function runShortcutsCommand(flags: ShortcutsFlags): Promise<number
   for (const { name } of chosen('--only', flags.only, offered)) {
     const [workloads, layouts] = CASES[name];
     const cases = chosen('--layout', flags.layout ?? layouts.join(), OFFERED).flatMap((layout) =>
-      casesOf(layout, flags.workload ?? workloads.join(), flags.seed, NEED_LEASES.includes(name)),
+      casesOf(layout, flags.workload ?? workloads.join(), flags.seed),
     );
     const comparisons: Comparison[] = [];
     for (const { where, measure } of cases) {
@@ -60,26 +60,19 @@ export async function runShortcutsCommand(flags: ShortcutsFlags): Promise<number
   return 0;
 }
 
-function casesOf(
-  layout: TrialLayout,
-  workloads: string,
-  seed: number,
-  usesLeases: boolean,
-): Case[] {
-  const place = usesLeases ? `${layout.name}, leases` : layout.name;
+function casesOf(layout: TrialLayout, workloads: string, seed: number): Case[] {
+  const place = layout.name;
   if (layout === BUSY) {
     return chosen('--workload', workloads, BUSY_WORKLOADS).map((workload) => ({
       where: `${workload.name}, ${place}`,
-      measure: (off) => measureBusy(workload, layout.nodes, off, usesLeases),
+      measure: (off) => measureBusy(workload, layout.nodes, off),
     }));
   }
   return chosen('--workload', workloads, WORKLOADS).map((workload) => ({
     where: `${workload.name}, ${place}`,
     measure(off) {
       const calls = new CallCounter();
-      return measureTrial({ workload, layout, seed, calls, usesLeases }, off).finally(() =>
-        calls.close(),
-      );
+      return measureTrial({ workload, layout, seed, calls }, off).finally(() => calls.close());
     },
   }));
 }

@@ -830,7 +830,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   #commitReadOnly(): MaybePromise<Timestamp> {
     const readTs = this.snapshot.ts ?? (0 as Timestamp);
     const { counters } = this.services.env;
-    if (this.footprint.grants.isEmpty) {
+    if (this.footprint.grants.isEmpty && !this.hasSkippedWait) {
       counters.txnsReadOnly++;
       this.#end('committed');
       return readTs;

@@ -11,7 +11,6 @@ export function answerPeers(shared: SharedState): void {
     statementCounts,
     conflictCounts,
     reserves,
-    borrower,
     sequenceLeases,
     databases,
   } = shared;
@@ -38,20 +37,10 @@ export function answerPeers(shared: SharedState): void {
   contention.onEvidence = (sites) => peers.askPeers(QUESTIONS.readSites, { sites });
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());
-  peers.onQuestion(SEQUENCE_QUESTIONS.borrow, (request) =>
-    request.wanted.map((each) => reserves.lend(request.borrower, each)),
-  );
-  peers.onQuestion(SEQUENCE_QUESTIONS.returnLoans, ({ loans }) => {
-    for (const loan of loans) reserves.endLoan(loan.key, loan);
-  });
-  peers.onQuestion(SEQUENCE_QUESTIONS.recall, ({ id }) => borrower.answerRecall(id));
   peers.onQuestion(SEQUENCE_QUESTIONS.lease, (request) => sequenceLeases.grantor.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.revoke, ({ key }) => sequenceLeases.revoke(key));
   peers.onQuestion(SEQUENCE_QUESTIONS.numbers, (request) =>
-    databases.stateOf(request.database).sequences.answers.asServer(request),
-  );
-  peers.onQuestion(SEQUENCE_QUESTIONS.delegatedNumbers, (request) =>
-    databases.stateOf(request.database).sequences.answers.asDelegate(request),
+    databases.stateOf(request.database).sequences.answers.give(request),
   );
   peers.onQuestion(SEQUENCE_QUESTIONS.unusedNumbers, (request) =>
     databases.stateOf(request.database).sequences.answers.takeBack(request),

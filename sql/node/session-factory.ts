@@ -36,8 +36,6 @@ import { PlanCache } from '../session/run/plan-cache.ts';
 import { ProgramTexts } from '../session/run/program-texts.ts';
 import { UnnamedStatements } from '../session/run/unnamed-statements.ts';
 import { SequenceAllocator } from '../sequences/sequence-allocator.ts';
-import { SequenceCrowds } from '../sequences/sequence-crowds.ts';
-import { SequenceKeepers } from '../sequences/sequence-keepers.ts';
 import { SequenceLeases } from '../sequences/sequence-leases.ts';
 import { SequenceReserves } from '../sequences/sequence-reserves.ts';
 import type {
@@ -82,7 +80,6 @@ import { coordFunction, runCoordScript } from '../coord-extension/all-functions.
 import { ReplicationService } from '../replication/replication-service.ts';
 import { SUBSCRIPTION_STATEMENT } from '../replication/subscriptions/subscription-statements.ts';
 import { subscribedTableRows } from '../replication/subscriptions/subscription-views.ts';
-import { SequenceBorrower } from '../sequences/sequence-borrower.ts';
 import { IdRegistry } from '../session/versions/id-registry.ts';
 import { NodeRoles } from '../catalog/store/node-roles.ts';
 
@@ -138,11 +135,8 @@ export class SqlSessionFactory implements SessionFactory {
 
   constructor(kv: KvClient, env: SessionEnv, options: SessionFactoryOptions) {
     this.#options = options;
-    const crowds = new SequenceCrowds(kv, env);
-    const keepers = new SequenceKeepers(kv, env);
-    const sequenceLeases = new SequenceLeases(kv, env, keepers);
-    const reserves = new SequenceReserves(kv, env, keepers, sequenceLeases);
-    const borrower = new SequenceBorrower(kv, env);
+    const sequenceLeases = new SequenceLeases(kv, env);
+    const reserves = new SequenceReserves(kv, env);
     const memory = options.memory ?? new NodeMemory();
     const pool = memory.caches.statements;
     this.coord = new CoordService({ kv, env, stateOf: (oid) => this.#databases.stateOf(oid) });
@@ -195,7 +189,6 @@ export class SqlSessionFactory implements SessionFactory {
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
       reserves,
-      borrower,
       sequenceLeases,
       objectIds: new ObjectIds(kv),
       transactionIds: new IdRegistry(kv, env),
@@ -223,9 +216,6 @@ export class SqlSessionFactory implements SessionFactory {
         database: catalogCache.database,
         keys: catalogCache.keys,
         reserves,
-        borrower,
-        keepers,
-        crowds,
         leases: sequenceLeases,
       }),
       systemCatalogs: {
@@ -295,6 +285,7 @@ export class SqlSessionFactory implements SessionFactory {
     this.coord.stop();
     this.#invalidator.stop();
     this.#shared.watchFeeds.close();
+    this.#shared.sequenceLeases.stop();
     await Promise.all([
       stopped,
       this.#shared.reserves.stop(),

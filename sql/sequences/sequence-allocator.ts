@@ -3,7 +3,7 @@
  *
  * As in PostgreSQL, allocation is not transactional: it runs in its own small transactions, and a rollback does not
  * return values. One node serves an ordered sequence from its reserve (sequence-reserves.ts), and the other nodes ask
- * it (sequence-requests.ts) or borrow from it (sequence-borrower.ts). Any node can allocate with a transaction instead,
+ * it (sequence-requests.ts). Any node can allocate with a transaction instead,
  * so correctness does not depend on knowing that node. Every node serves an unordered sequence (sequence-stocks.ts).
  *
  * Each allocation also reads the sequence's descriptor, because the cached one may be stale. Values must not be handed
@@ -33,20 +33,16 @@ import {
   withoutUnused,
 } from './sequence-numbers.ts';
 import { SequenceAnswers } from './sequence-answers.ts';
-import type { SequenceCrowds } from './sequence-crowds.ts';
 import { SequenceRequests } from './sequence-requests.ts';
 import { setvalKey } from './sequence-claims.ts';
-import type { SequenceKeepers } from './sequence-keepers.ts';
 import type { SequenceLeases } from './sequence-leases.ts';
 import { SequenceStocks } from './sequence-stocks.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { SequenceReserves } from './sequence-reserves.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
-import type { SequenceBorrower } from './sequence-borrower.ts';
-import { SequenceForecasts } from './sequence-forecasts.ts';
 import { delegatedWait } from '../../base/waits.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
-import { type Key, pointSpan } from '../../base/span.ts';
+import { pointSpan } from '../../base/span.ts';
 
 interface Parts {
   readonly kv: KvClient;
@@ -55,9 +51,6 @@ interface Parts {
   readonly database: number;
   readonly keys: DatabaseKeys;
   readonly reserves: SequenceReserves;
-  readonly borrower: SequenceBorrower;
-  readonly crowds: SequenceCrowds;
-  readonly keepers: SequenceKeepers;
   readonly leases: SequenceLeases;
 }
 
@@ -68,23 +61,20 @@ const OVERLAP_MS = 1;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10000 };
 
 export class SequenceAllocator {
-  readonly forecasts: SequenceForecasts;
   readonly answers: SequenceAnswers;
   readonly #parts: Parts;
   readonly #requests: SequenceRequests;
   readonly #stocks: SequenceStocks;
   /** Requests that this node serves. They never wait for `#forwarded`, so two nodes cannot wait for each other. */
   readonly #local: SequenceBatches;
-  /** Requests for the sequence's server. For the same reason, they never wait for `#delegated`. */
+  /** Requests for the leader. */
   readonly #forwarded: SequenceBatches;
-  readonly #delegated: SequenceBatches;
   readonly #signal = new AbortController().signal;
 
   /** States of temporary sequences by `stateId`. Undefined if the states are stored in the cluster. */
   readonly #states: Map<string, Uint8Array> | undefined;
 
   constructor(parts: Parts, states?: Map<string, Uint8Array>) {
-    this.forecasts = new SequenceForecasts(parts.borrower, parts.keys);
     this.#parts = parts;
     this.#states = states;
     this.#requests = new SequenceRequests(parts);
@@ -100,13 +90,8 @@ export class SequenceAllocator {
       (sequence, count) => this.#forward(sequence, count),
       parts.kv.shortcuts['overlapping-rounds'] ? OVERLAP_MS : Infinity,
     );
-    this.#delegated = new SequenceBatches(parts.env, (sequence, count) =>
-      this.#delegate(sequence, count),
-    );
-    this.answers = new SequenceAnswers(
-      parts,
-      (sequence, count, read) => this.#allocateHere(sequence, count, read),
-      (sequence, count) => this.#forwarded.add(sequence, count),
+    this.answers = new SequenceAnswers(parts, (sequence, count, read) =>
+      this.#allocateHere(sequence, count, read),
     );
   }
 
@@ -123,16 +108,9 @@ export class SequenceAllocator {
   ): MaybePromise<TakenNumbers> {
     if (this.#states !== undefined) return this.#take(sequence, count);
     if (this.#isStocked(sequence)) return this.#stocks.take(sequence, count, read);
-    const { kv, borrower, keys, keepers, crowds } = this.#parts;
-    const { descriptor } = sequence;
-    const key = keys.sequence(descriptor.stateId);
-    if (sequence.isOwn || !this.#isServedElsewhere(key)) {
-      keepers.noteUse(key, kv.nodeId);
-      return this.#allocateHere(sequence, count, read);
-    }
-    const borrowed = borrower.take(key, descriptor, count);
-    const batches = crowds.delegateOf(key) === undefined ? this.#forwarded : this.#delegated;
-    return thenMaybe(borrowed, (taken) => taken ?? batches.add(sequence, count));
+    return this.isRemote(sequence)
+      ? this.#forwarded.add(sequence, count)
+      : this.#allocateHere(sequence, count, read);
   }
 
   /** Shows a call of this allocator as a wait of the session that has `signal` (TXN-46), and returns `work`. */
@@ -147,7 +125,8 @@ export class SequenceAllocator {
   /** Returns whether another node hands out the sequence's values. */
   isRemote({ descriptor, isOwn }: KnownSequence): boolean {
     if (this.#states !== undefined || isOwn || descriptor.isUnordered === true) return false;
-    return this.#isServedElsewhere(this.#parts.keys.sequence(descriptor.stateId));
+    const { kv, keys } = this.#parts;
+    return (kv.leaderOf(keys.sequence(descriptor.stateId)) ?? kv.nodeId) !== kv.nodeId;
   }
 
   async setValue(sequence: KnownSequence, value: bigint, isCalled: boolean): Promise<void> {
@@ -194,20 +173,14 @@ export class SequenceAllocator {
       this.#stocks.takeBack(sequence, taken, lastUsed);
       return;
     }
-    const { keys, reserves, borrower } = this.#parts;
+    const { keys, reserves } = this.#parts;
     const { stateId } = sequence.descriptor;
-    if (taken.askedAt !== undefined) await borrower.returnEarly(keys.sequence(stateId));
     const unused = { takeId: taken.takeId, lastUsed, lastTaken: must(taken.values.at(-1)) };
     const isDone =
       taken.from === undefined
         ? reserves.takeBack(keys.sequence(stateId), unused)
         : await this.#requests.giveBack(taken.from, stateId, unused);
     if (!isDone) await this.#change(sequence, (state) => withoutUnused(state, unused));
-  }
-
-  #isServedElsewhere(key: Key): boolean {
-    const { kv, keepers, crowds } = this.#parts;
-    return (crowds.delegateOf(key) ?? keepers.serverOf(key) ?? kv.nodeId) !== kv.nodeId;
   }
 
   #isStocked({ descriptor, isOwn }: KnownSequence): boolean {
@@ -217,11 +190,6 @@ export class SequenceAllocator {
   async #forward(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
     const taken = await this.#requests.take(sequence.descriptor, count);
     return taken ?? this.#allocateHere(sequence, count);
-  }
-
-  async #delegate(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
-    const taken = await this.#requests.takeFromDelegate(sequence.descriptor, count);
-    return taken ?? this.#forwarded.add(sequence, count);
   }
 
   /** A request passes the batches if it can. They wait for confirmations, so their queue would otherwise never empty. */
@@ -246,7 +214,7 @@ export class SequenceAllocator {
   }
 
   async #take(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
-    const { kv, keys, reserves, keepers } = this.#parts;
+    const { kv, keys, reserves } = this.#parts;
     const { descriptor, isOwn } = sequence;
     const key = keys.sequence(descriptor.stateId);
     const release = (): Promise<void> => this.#release(descriptor);
@@ -262,7 +230,7 @@ export class SequenceAllocator {
       // Unused values are recognized by their allocation id and their last value, so these must not repeat together.
       const hasWrapped =
         must(values[0]) + BigInt(values.length - 1) * descriptor.increment !== last;
-      if (isOwn || hasWrapped || encoded === undefined || keepers.serverOf(key) !== kv.nodeId)
+      if (isOwn || hasWrapped || encoded === undefined || kv.leaderOf(key) !== kv.nodeId)
         return after;
       const descriptorRow = { key: keys.descriptor(descriptor.id), value: encoded };
       return reserves.toStore(key, { sequence: descriptor, descriptorRow, before, after, release });

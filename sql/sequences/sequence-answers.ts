@@ -1,4 +1,4 @@
-/** Answers other nodes' requests for the values of a database's sequences, as their server or as a delegate. */
+/** Answers other nodes' requests for the values of a database's sequences. */
 import { must } from '../../base/assert.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
@@ -10,15 +10,12 @@ import type { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Take } from './sequence-batches.ts';
-import type { SequenceCrowds } from './sequence-crowds.ts';
-import type { SequenceKeepers } from './sequence-keepers.ts';
 import type { TakenNumbers } from './sequence-numbers.ts';
 import { SequenceChanged } from './sequence-numbers.ts';
 import type {
   Numbers,
   NumbersAnswer,
   NumbersQuestion,
-  Redirect,
   UnusedQuestion,
 } from './sequence-questions.ts';
 import type { SequenceReserves } from './sequence-reserves.ts';
@@ -30,64 +27,39 @@ interface Parts {
   readonly kv: KvClient;
   readonly keys: DatabaseKeys;
   readonly reserves: SequenceReserves;
-  readonly keepers: SequenceKeepers;
-  readonly crowds: SequenceCrowds;
 }
 
 export class SequenceAnswers {
   readonly #parts: Parts;
   readonly #takeHere: Take;
-  readonly #takeFromServer: Take;
   /** By `stateId`. They may be stale, which the allocation detects. */
   readonly #descriptors = new LruCache<string, SequenceDescriptor>(DESCRIPTORS_MAX.value);
   readonly #signal = new AbortController().signal;
 
-  constructor(parts: Parts, takeHere: Take, takeFromServer: Take) {
+  constructor(parts: Parts, takeHere: Take) {
     this.#parts = parts;
     this.#takeHere = takeHere;
-    this.#takeFromServer = takeFromServer;
   }
 
-  asServer(question: NumbersQuestion): MaybePromise<NumbersAnswer | Redirect> {
-    const { keys, keepers, crowds } = this.#parts;
-    const key = keys.sequence(question.stateId);
-    const redirect = keepers.redirect(key, question);
-    if (redirect !== undefined) return redirect;
-    const crowdMs = crowds.measure(key, question);
-    const { voter } = question;
-    const take: Take = (sequence, count) => this.#takeHere(sequence, count, { voter });
-    return this.#answer(question, take, (taken) => numbersOf(taken, crowdMs));
-  }
-
-  asDelegate(question: NumbersQuestion): MaybePromise<NumbersAnswer> {
-    const { keys, crowds } = this.#parts;
-    const key = keys.sequence(question.stateId);
-    crowds.noteUser(key, must(question.user));
-    return this.#answer(question, this.#takeFromServer, (taken) =>
-      numbersOf(taken, crowds.timeLeftMs(key)),
+  give(question: NumbersQuestion): MaybePromise<NumbersAnswer> {
+    const { kv, keys } = this.#parts;
+    const { count, voter, stateId } = question;
+    if (kv.leaderOf(keys.sequence(stateId)) !== kv.nodeId) return 'declined';
+    const known = this.#descriptors.get(stateId);
+    const answer = thenMaybe(
+      known?.version === question.version ? known : this.#readDescriptor(question),
+      (descriptor): MaybePromise<NumbersAnswer> =>
+        descriptor === undefined
+          ? 'declined'
+          : thenMaybe(this.#takeHere({ descriptor, isOwn: false }, count, { voter }), numbersOf),
     );
+    return isPromise(answer) ? answer.catch(refusalOf) : answer;
   }
 
   /** Takes back values that another node did not use. Returns false if there is no open reserve. */
   takeBack(question: UnusedQuestion): boolean {
     const { keys, reserves } = this.#parts;
     return reserves.takeBack(keys.sequence(question.stateId), question);
-  }
-
-  #answer(
-    question: NumbersQuestion,
-    take: Take,
-    format: (taken: TakenNumbers) => Numbers,
-  ): MaybePromise<NumbersAnswer> {
-    const known = this.#descriptors.get(question.stateId);
-    const answer = thenMaybe(
-      known?.version === question.version ? known : this.#readDescriptor(question),
-      (descriptor): MaybePromise<NumbersAnswer> =>
-        descriptor === undefined
-          ? 'declined'
-          : thenMaybe(take({ descriptor, isOwn: false }, question.count), format),
-    );
-    return isPromise(answer) ? answer.catch(refusalOf) : answer;
   }
 
   /** Returns the committed descriptor, or undefined if it cannot be read at once or has another version. */
@@ -103,11 +75,8 @@ export class SequenceAnswers {
   }
 }
 
-function numbersOf({ values, takeId, from }: TakenNumbers, crowdMs: number | undefined): Numbers {
-  const numbers: Numbers = { first: must(values[0]), count: values.length, takeId };
-  if (from !== undefined) numbers.from = from;
-  if (crowdMs !== undefined) numbers.crowdMs = crowdMs;
-  return numbers;
+function numbersOf({ values, takeId }: TakenNumbers): Numbers {
+  return { first: must(values[0]), count: values.length, takeId };
 }
 
 function refusalOf(error: unknown): NumbersAnswer {

@@ -1,5 +1,5 @@
 /**
- * A *claim* is the condition under which a node may hand out values that it has allocated in advance (TXN-51). The node
+ * A *claim* is the condition under which a node may hand out its stock of an unordered sequence (TXN-51). The node
  * checks it with a read for each request, or has the catalog's leader guarantee it for a time (sequence-leases.ts).
  */
 import type { NonTransactionalRead } from '../../base/kv/confirmation.ts';
@@ -16,8 +16,6 @@ export interface Claim {
   readonly descriptorRow: KvRow;
   /** The allocation id that the row must have. All stocks of an unordered sequence share one, until `setval`. */
   readonly takeId: string;
-  /** The owner of the reserve, which the row must name. Absent for an unordered sequence. */
-  readonly keeper?: number | undefined;
 }
 
 /** A key without a value. `setval` of an unordered sequence deletes it, and so waits for the leases on it. */
@@ -26,8 +24,8 @@ export function setvalKey(key: Key): Key {
 }
 
 /** The row of an unordered sequence is not leased, because other nodes advance it. */
-export function keysToLease({ key, descriptorRow, keeper }: Claim): readonly Key[] {
-  return [keeper === undefined ? setvalKey(key) : key, descriptorRow.key];
+export function keysToLease({ key, descriptorRow }: Claim): readonly Key[] {
+  return [setvalKey(key), descriptorRow.key];
 }
 
 export function checkClaim(
@@ -40,7 +38,7 @@ export function checkClaim(
     const [row, descriptor] = found ?? [];
     if (row === undefined || descriptor === undefined) return false;
     const { takeId, keeper } = decodeState(row);
-    const isSameState = takeId === claim.takeId && keeper === claim.keeper;
+    const isSameState = takeId === claim.takeId && keeper === undefined;
     return isSameState && Buffer.compare(descriptor, claim.descriptorRow.value) === 0;
   });
 }

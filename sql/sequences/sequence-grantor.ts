@@ -7,7 +7,6 @@ import type { NodeId } from '../../base/ids.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { ignoreKvError } from '../../base/kv/kv-errors.ts';
 import type { Key } from '../../base/span.ts';
-import type { KeeperAppointments } from './keeper-appointments.ts';
 import type { Claim } from './sequence-claims.ts';
 import { checkClaim, keysToLease } from './sequence-claims.ts';
 import type { LeaseAnswer, LeaseQuestion } from './sequence-questions.ts';
@@ -19,14 +18,12 @@ const GRANTS_MAX = threshold('sequence-grantor.GRANTS_MAX', 16_384, 1);
 
 export class SequenceGrantor {
   readonly #kv: KvClient;
-  readonly #appointments: KeeperAppointments;
   readonly #revokeHere: (key: Key) => true;
   readonly #signal = new AbortController().signal;
   #grants = 0;
 
-  constructor(kv: KvClient, appointments: KeeperAppointments, revokeHere: (key: Key) => true) {
+  constructor(kv: KvClient, revokeHere: (key: Key) => true) {
     this.#kv = kv;
-    this.#appointments = appointments;
     this.#revokeHere = revokeHere;
   }
 
@@ -35,8 +32,7 @@ export class SequenceGrantor {
   }
 
   async #grant(holder: NodeId, claim: Claim): Promise<LeaseAnswer> {
-    const { key, keeper } = claim;
-    if (keeper !== undefined && !this.#appointments.extend(key, holder)) return 'not keeper';
+    const { key } = claim;
     if (this.#grants >= GRANTS_MAX.value) return 'refused';
     const lease = this.#kv.leaseKeys(keysToLease(claim), () => {
       void this.#revoke(holder, key).then((isRevoked) => isRevoked && lease?.release());

@@ -13,7 +13,6 @@ import type { ClockReadings } from './lease-time.ts';
 import { readClocks, timeLeftMs } from './lease-time.ts';
 import type { Claim } from './sequence-claims.ts';
 import { SequenceGrantor } from './sequence-grantor.ts';
-import type { SequenceKeepers } from './sequence-keepers.ts';
 import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
 import { threshold } from '../../base/thresholds.ts';
 
@@ -32,16 +31,14 @@ export class SequenceLeases {
   readonly grantor: SequenceGrantor;
   readonly #kv: KvClient;
   readonly #env: SessionEnv;
-  readonly #keepers: SequenceKeepers;
   readonly #leases = new Map<Key, Lease>();
   #timer: SessionTimer | undefined;
   #isStopped = false;
 
-  constructor(kv: KvClient, env: SessionEnv, keepers: SequenceKeepers) {
-    this.grantor = new SequenceGrantor(kv, keepers.appointments, (key) => this.revoke(key));
+  constructor(kv: KvClient, env: SessionEnv) {
+    this.grantor = new SequenceGrantor(kv, (key) => this.revoke(key));
     this.#kv = kv;
     this.#env = env;
-    this.#keepers = keepers;
   }
 
   /** Returns true if the claim is certain to be true now. The first call for a claim requests its lease. */
@@ -100,12 +97,8 @@ export class SequenceLeases {
       : kv.peers.askPeer(leader, SEQUENCE_QUESTIONS.lease, question));
     for (const [i, lease] of leases.entries()) {
       const [answer, { key }] = [answers?.[i], lease.claim];
-      if (answer === undefined || this.#leases.get(key) !== lease) continue;
-      if (typeof answer === 'number') lease.granted = { asked, durationMs: answer };
-      if (answer === 'not keeper') {
-        this.#leases.delete(key);
-        this.#keepers.forget(key, kv.nodeId);
-      } else this.#keepers.confirm(key, kv.nodeId);
+      if (typeof answer === 'number' && this.#leases.get(key) === lease)
+        lease.granted = { asked, durationMs: answer };
     }
   }
 }

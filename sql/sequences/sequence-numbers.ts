@@ -7,7 +7,6 @@
  * reserve.
  */
 import type { NodeId } from '../../base/ids.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
 import type { Descriptor, SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -51,8 +50,6 @@ export interface TakenNumbers {
   readonly takeId: string;
   /** The node that allocated the values. Undefined for this node. */
   readonly from: NodeId | undefined;
-  /** For values from a loan, this node's clock before it asked for the loan (TXN-27). */
-  readonly askedAt?: Timestamp;
 }
 
 /** The unused end of an allocation: the values after `lastUsed`, up to and including `lastTaken`. */

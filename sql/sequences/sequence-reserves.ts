@@ -1,23 +1,22 @@
 /**
  * Preallocates sequence values so that `nextval` does not cost a commit each time. When a sequence is used repeatedly,
  * the node that serves it writes a later value than it needs into the sequence's row, along with its node id. The extra
- * values are its reserve. That node is the leader of the row's range, or a keeper (sequence-keepers.ts).
+ * values are its reserve. That node is the leader of the row's range.
  *
  * - Reserved values are handed out only while the reserve is open, and only after a read confirms that the row and the
  *   descriptor are unchanged. Values are therefore ordered across all nodes, and `setval` and `ALTER SEQUENCE` take
- *   effect immediately. A keeper has a lease instead of that read (TXN-51).
+ *   effect immediately.
  * - Sequences are not transactional, so the confirming read is exempt from TXN-5. Otherwise each `nextval` could make
  *   the next write in the catalog's range wait for a gather.
  * - Any other writer of the row asks the owner to close the reserve, and continues after the last used value, which
  *   leaves no gap. If the owner does not respond or no longer knows the reserve, the writer continues after the whole
  *   reserve.
- * - The next values may be on loan to another node (sequence-lender.ts). Any use of the reserve first recalls the loan.
  * - A reserve that stays idle is released. A node that shuts down first has all nodes release theirs, because they may
  *   have no majority afterwards.
  */
 import { must } from '../../base/assert.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { abandon, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
 import type { NonTransactionalRead } from '../../base/kv/confirmation.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
@@ -32,25 +31,14 @@ import {
   withoutUnused,
 } from './sequence-numbers.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
-import type { BorrowQuestion, LoanAnswer, LoanUse, ReserveQuestion } from './sequence-questions.ts';
+import type { ReserveQuestion } from './sequence-questions.ts';
 import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
-import type { Claim } from './sequence-claims.ts';
-import type { SequenceKeepers } from './sequence-keepers.ts';
-import type { SequenceLeases } from './sequence-leases.ts';
-import { SequenceLender } from './sequence-lender.ts';
-import { isBroken } from '../../base/sim-hooks/mutant.ts';
-import type { NodeId } from '../../base/ids.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** Size of the first reserve. When a reserve is used up, the next one is `AHEAD_GROWTH` times as large. */
 const AHEAD_MIN = threshold('sequence-reserves.AHEAD_MIN', 32, 1);
 const AHEAD_GROWTH = 4;
 const AHEAD_MAX = threshold('sequence-reserves.AHEAD_MAX', 1024, 4);
-/** A keeper's refill takes several round trips, so it reserves what it would use in `KEPT_MS`, if that is more. */
-const KEPT_MS = 2000;
-const KEPT_AHEAD_MAX = threshold('sequence-reserves.KEPT_AHEAD_MAX', 65_536, 8);
-/** The most values in one loan. They leave a gap if the borrower fails. */
-const LOAN_MAX = threshold('sequence-reserves.LOAN_MAX', 256, 1);
 const SWEEP_MS = 1000;
 /** How long a sequence must be unused before its reserve is released. */
 const IDLE_MS = 30_000;
@@ -66,9 +54,7 @@ interface Reserve {
   readonly end: bigint;
   /** The sequence's row and its descriptor's row. The reserve is valid for as long as both are unchanged. */
   readonly rows: readonly KvRow[];
-  readonly claim: Claim;
-  readonly madeAtMs: number;
-  /** The state after the last value handed out. It no longer changes once the reserve is closed and has no loan. */
+  /** The state after the last value handed out. It no longer changes once the reserve is closed. */
   state: State;
   isOpen: boolean;
 }
@@ -80,7 +66,6 @@ interface Busy {
   reserves: readonly Reserve[];
   idleMs: number;
   readonly release: () => Promise<unknown>;
-  readonly lender: SequenceLender;
 }
 
 /** An allocation that is about to be committed. */
@@ -96,19 +81,15 @@ interface Allocation {
 export class SequenceReserves {
   readonly #kv: KvClient;
   readonly #env: SessionEnv;
-  readonly #keepers: SequenceKeepers;
-  readonly #leases: SequenceLeases;
   /** Recently used sequences, by the key of their row. */
   readonly #busy = new Map<Key, Busy>();
   readonly #signal = new AbortController().signal;
   #isStopped = false;
   #releasing: Promise<unknown> | undefined;
 
-  constructor(kv: KvClient, env: SessionEnv, keepers: SequenceKeepers, leases: SequenceLeases) {
+  constructor(kv: KvClient, env: SessionEnv) {
     this.#kv = kv;
     this.#env = env;
-    this.#keepers = keepers;
-    this.#leases = leases;
   }
 
   /**
@@ -124,56 +105,15 @@ export class SequenceReserves {
     const busy = this.#busy.get(key);
     const reserve = busy?.reserves[0];
     if (busy === undefined || reserve?.sequence.version !== sequence.version) return undefined;
-    const afterLoan = (): Promise<TakenNumbers | undefined> | undefined =>
-      isBroken('TXN-37')
-        ? undefined
-        : busy.lender.recall()?.then(() => this.take(key, sequence, count, read));
-    if (!hasLeft(reserve, count)) return afterLoan();
+    if (!hasLeft(reserve, count)) return undefined;
     busy.idleMs = 0;
-    const isLeased = this.#keepers.isKeeper(key) && this.#leases.covers(reserve.claim);
-    const found = isLeased ? undefined : this.#kv.latestGets(reserve.rows, this.#signal, read);
-    return thenMaybe(found, (rows) => {
-      const later = afterLoan();
-      if (later !== undefined) return later;
-      if (!(isLeased || isUnchanged(reserve, rows)) || !hasLeft(reserve, count)) return undefined;
+    return thenMaybe(this.#kv.latestGets(reserve.rows, this.#signal, read), (rows) => {
+      if (!isUnchanged(reserve, rows) || !hasLeft(reserve, count)) return undefined;
       const { takeId } = reserve;
       const values = numbersAfter(sequence, reserve.state, count);
       reserve.state = { last: must(values.at(-1)), isCalled: true, takeId };
       return { values, takeId, from: undefined };
     });
-  }
-
-  /** Lends the next values of a reserve to another node (TXN-37). */
-  lend(borrower: NodeId, { id, key, version }: BorrowQuestion['wanted'][number]): LoanAnswer {
-    if (this.#keepers.appointments.route(key, borrower) !== undefined) return 'busy';
-    const busy = this.#busy.get(key);
-    const reserve = busy?.reserves[0];
-    if (busy === undefined || reserve?.sequence.version !== version) return 'no reserve';
-    if (!this.#kv.shortcuts['sequence-loans'] || this.#isStopped) return 'busy';
-    const lease = busy.lender.leaseFor(reserve.rows.map((row) => row.key));
-    if (lease === undefined) return 'busy';
-    const found = this.#kv.latestGets(reserve.rows, this.#signal, {});
-    if (isPromise(found)) abandon(found);
-    if (isPromise(found) || !isUnchanged(reserve, found) || !hasLeft(reserve, 1)) {
-      lease.release();
-      return 'no reserve';
-    }
-    const { takeId, end, state } = reserve;
-    const { increment } = reserve.sequence;
-    const count = Math.min(Number((end - state.last) / increment), LOAN_MAX.value);
-    const after = (values: number): bigint => state.last + BigInt(values) * increment;
-    const takeBack = (used: number): void => {
-      const unused = { takeId, lastUsed: after(used), lastTaken: after(count) };
-      reserve.state = withoutUnused(reserve.state, unused);
-    };
-    reserve.state = { last: after(count), isCalled: true, takeId };
-    busy.idleMs = 0;
-    busy.lender.begin({ id, borrower, lease, takeBack });
-    return { first: after(1), count, takeId, durationMs: lease.durationMs };
-  }
-
-  endLoan(key: Key, use: LoanUse): void {
-    this.#busy.get(key)?.lender.end(use);
   }
 
   /** Puts unused values back, unless later ones have been handed out. Returns false if there is no open reserve. */
@@ -196,8 +136,7 @@ export class SequenceReserves {
       return after;
     }
     for (const reserve of busy.reserves) reserve.isOpen = false;
-    const madeAtMs = this.#env.clock.monotonicMs();
-    busy.ahead = nextSize(busy, before, this.#keepers.isKeeper(key), madeAtMs);
+    busy.ahead = nextSize(busy, before);
     const wasIdle = busy.idleMs >= IDLE_MS;
     busy.idleMs = 0;
     if (wasIdle) return after;
@@ -210,9 +149,8 @@ export class SequenceReserves {
     // Copy the descriptor, which may be a slice of a much larger buffer.
     const copy = { key: descriptorRow.key, value: new Uint8Array(descriptorRow.value) };
     const rows = [{ key, value: encodeState(stored) }, copy];
-    const claim = { key, descriptorRow: copy, takeId, keeper: stored.keeper };
     // Register the reserve before the commit, because other nodes may see the commit before this node does.
-    const reserve = { sequence, takeId, end, rows, claim, madeAtMs, state: after, isOpen: true };
+    const reserve = { sequence, takeId, end, rows, state: after, isOpen: true };
     busy.reserves = [reserve, ...busy.reserves.slice(0, 1)];
     return stored;
   }
@@ -227,7 +165,7 @@ export class SequenceReserves {
     const question: ReserveQuestion = { takeId, closes };
     const reply =
       keeper === this.#kv.nodeId
-        ? await this.answer(question)
+        ? this.answer(question)
         : await this.#kv.peers.askPeer(keeper, SEQUENCE_QUESTIONS.reserve, question);
     return reply === undefined ? { last, isCalled, takeId } : decodeState(reply);
   }
@@ -236,12 +174,12 @@ export class SequenceReserves {
    * Reports how much of a reserve has been used, and closes it if requested. Returns undefined if this node does not
    * know the reserve.
    */
-  answer({ takeId, closes }: ReserveQuestion): MaybePromise<Uint8Array | undefined> {
-    for (const { reserves, lender } of this.#busy.values()) {
+  answer({ takeId, closes }: ReserveQuestion): Uint8Array | undefined {
+    for (const { reserves } of this.#busy.values()) {
       const reserve = reserves.find((each) => each.takeId === takeId);
       if (reserve === undefined) continue;
       if (closes) reserve.isOpen = false;
-      return thenMaybe(lender.recall(), () => encodeState(reserve.state));
+      return encodeState(reserve.state);
     }
     return undefined;
   }
@@ -260,7 +198,6 @@ export class SequenceReserves {
   /** Has all nodes release their reserves. This node takes no new ones. Never rejects. */
   stop(): Promise<void> {
     this.#isStopped = true;
-    this.#leases.stop();
     return new Promise((resolve) => {
       const timer = this.#env.scheduler.after(STOP_MAX_MS, resolve);
       const finish = (): void => {
@@ -277,8 +214,7 @@ export class SequenceReserves {
   #add(key: Key, release: Busy['release']): void {
     if (this.#busy.size >= BUSY_MAX.value) return;
     if (this.#busy.size === 0) this.#sweepLater();
-    const lender = new SequenceLender(this.#kv, this.#env);
-    this.#busy.set(key, { ahead: AHEAD_MIN.value, reserves: [], idleMs: 0, release, lender });
+    this.#busy.set(key, { ahead: AHEAD_MIN.value, reserves: [], idleMs: 0, release });
   }
 
   #sweepLater(): void {
@@ -300,19 +236,9 @@ export class SequenceReserves {
   }
 }
 
-function nextSize(
-  { ahead, reserves }: Busy,
-  before: State,
-  isKept: boolean,
-  nowMs: number,
-): number {
-  const previous = reserves[0];
-  if (previous === undefined || previous.takeId !== before.takeId)
-    return isKept ? AHEAD_MAX.value : AHEAD_MIN.value;
-  if (!isKept) return Math.min(ahead * AHEAD_GROWTH, AHEAD_MAX.value);
-  const used = ahead - Number((previous.end - before.last) / previous.sequence.increment);
-  const expected = Math.round((used * KEPT_MS) / Math.max(nowMs - previous.madeAtMs, 1));
-  return Math.min(Math.max(expected, AHEAD_MAX.value), KEPT_AHEAD_MAX.value);
+function nextSize({ ahead, reserves }: Busy, before: State): number {
+  const isContinued = reserves[0] !== undefined && reserves[0].takeId === before.takeId;
+  return isContinued ? Math.min(ahead * AHEAD_GROWTH, AHEAD_MAX.value) : AHEAD_MIN.value;
 }
 
 function isUnchanged(

@@ -1,7 +1,7 @@
 /** Tests that the rows which a scan rejects cause no conflict, whichever index it uses (TXN-20). */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
-import type { Shortcut } from '../../base/shortcuts.ts';
+import type { Mechanism } from '../../base/contention/mechanisms.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
@@ -49,9 +49,9 @@ interface Pair {
 
 async function onCluster<T>(
   work: (pair: Pair) => Promise<T>,
-  shortcutsOff: Shortcut[] = [],
+  contentionOff: Mechanism[] = [],
 ): Promise<T> {
-  const setting = await Setting.startUnsealed(1, { shortcutsOff });
+  const setting = await Setting.startUnsealed(1, { contentionOff });
   const run = async (): Promise<T> => {
     const reader = await setting.connect(setting.others[0]);
     const writer = await setting.connect(setting.leader);

@@ -12,8 +12,6 @@ interface Asked {
 export class SequenceCluster {
   readonly at: Setting;
   readonly ids: readonly number[];
-  /** Questions of this kind get no reply. */
-  lostKind: string | undefined;
   readonly #clients = new Map<number, Client>();
   #asked: Asked[] = [];
 
@@ -41,7 +39,7 @@ export class SequenceCluster {
     peers.askPeer = (to, question, request) => {
       const { kind } = question;
       if (/numbers|sequence/.test(kind)) this.#asked.push({ kind, to });
-      return kind === this.lostKind ? Promise.resolve(undefined) : askPeer(to, question, request);
+      return askPeer(to, question, request);
     };
   }
 

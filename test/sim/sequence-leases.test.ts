@@ -1,7 +1,6 @@
-/** A node that serves a sequence under a lease stops before the sequence changes (TXN-51). */
-import { expect, it, onTestFinished } from 'vitest';
+/** A node that serves an unordered sequence under a lease stops before the sequence changes (TXN-51). */
+import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
-import { overrideBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { nodeId, rangeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { SeededRandom } from '../../bench/driver/random.ts';
@@ -9,44 +8,38 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import { SequenceCluster } from './sequence-cluster.ts';
 import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
 
-it.each<[string, string, Rule]>([
-  ['ORDER', 'reachable', 'TXN-51'],
-  ['ORDER', 'cut off', 'TXN-51 expiry'],
-  ['NO ORDER', 'reachable', 'TXN-51 setval'],
-  ['NO ORDER', 'suspended', 'TXN-51 expiry'],
-])(
-  'with %s, a node that is %s follows setval, unless %s is broken',
-  async (option, fault, rule) => {
-    const nodes = await SequenceCluster.start(4);
-    const { cluster, world, leader } = nodes.at;
-    const follows = async (name: string): Promise<boolean> => {
-      const holder = await nodes.createBusy(name, option);
-      const { clock, process } = cluster.at(holder);
-      await world.run(20);
-      // The reserve cannot be closed, so only the lease protects it.
-      nodes.lostKind = 'reserve';
-      if (fault !== 'reachable') cluster.net.isolate(nodeId(holder));
-      if (fault === 'suspended') {
-        clock.suspend();
-        process?.pause();
-      }
-      expect(await nodes.run(leader, `SELECT setval('${name}', 9000)`)).toBe('9000');
-      if (fault === 'suspended') clock.wake();
-      cluster.net.heal();
-      nodes.lostKind = undefined;
-      const next = nodes.send(holder, `SELECT nextval('${name}')`);
-      process?.resume();
-      const value = await world.settle(next);
-      await world.run(2000);
-      return value === '9001';
-    };
-    expect([await follows('a'), await withBroken(rule, () => follows('b'))]).toEqual([true, false]);
-  },
-);
+it.each<[string, Rule]>([
+  ['reachable', 'TXN-37'],
+  ['reachable', 'TXN-51'],
+  ['cut off', 'TXN-51 expiry'],
+  ['reachable', 'TXN-51 setval'],
+  ['suspended', 'TXN-51 expiry'],
+])('a node that is %s follows setval, unless %s is broken', async (fault, rule) => {
+  const nodes = await SequenceCluster.start(4);
+  const { cluster, world, leader } = nodes.at;
+  const follows = async (name: string): Promise<boolean> => {
+    const holder = await nodes.createBusy(name, 'NO ORDER');
+    const { clock, process } = cluster.at(holder);
+    await world.run(20);
+    if (fault !== 'reachable') cluster.net.isolate(nodeId(holder));
+    if (fault === 'suspended') {
+      clock.suspend();
+      process?.pause();
+    }
+    expect(await nodes.run(leader, `SELECT setval('${name}', 9000)`)).toBe('9000');
+    if (fault === 'suspended') clock.wake();
+    cluster.net.heal();
+    const next = nodes.send(holder, `SELECT nextval('${name}')`);
+    process?.resume();
+    const value = await world.settle(next);
+    await world.run(2000);
+    return value === '9001';
+  };
+  expect([await follows('a'), await withBroken(rule, () => follows('b'))]).toEqual([true, false]);
+});
 
 /** `setval` jumps by this much, which is more than the nodes can allocate in between. */
 const JUMP = 10_000_000;
-/** Odd and even seeds use different protocols. */
 const SEEDS = 2 * scaledRuns(1);
 
 /** Returns the violations of uniqueness and order. Only `setval` raises the floor of the unordered sequence `u`. */
@@ -115,8 +108,6 @@ async function drawUnderFaults(seed: number): Promise<string[]> {
 it.each(Array.from({ length: SEEDS }, (_, i) => shiftedSeed(i + 1)))(
   'values are unique and in order under the faults of seed %i',
   async (seed) => {
-    // With odd seeds, these few nodes are a crowd.
-    if (seed % 2 === 1) onTestFinished(overrideBulkSizes({ crowdMembersMin: 4, crowdFactor: 0.5 }));
     expect(await drawUnderFaults(seed)).toEqual([]);
   },
 );

@@ -238,7 +238,6 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
   'TXN-22': { ...PREDICATES, violation: NO_SERIAL_ORDER },
   'TXN-23': { ...TALLIES, violation: /^tallies: tally/ },
   'TXN-34 presumed': { workloads: ['inserts'], faults: [], ...BRIEF, violation: /^inserts: / },
-  'TXN-37': { workloads: ['inserts'], thinkMs: 100, violation: /^inserts: the sequence/ },
   'XID-1': { workloads: ['outbox'], thinkMs: 100, violation: /^outbox: / },
 };
 

@@ -10,7 +10,7 @@ import type { Footprint } from '../footprint.ts';
 import type { SendOptions } from '../routing/range-sender.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-export type RevalidatingTxn = TxnContext<'router' | 'readLeases' | 'shortcuts'> & {
+export type RevalidatingTxn = TxnContext<'router' | 'readLeases' | 'contention'> & {
   readonly snapshot: SnapshotView;
   readonly footprint: Pick<Footprint, 'reads' | 'grants'>;
   readonly aborting: Promise<void> | undefined;
@@ -87,7 +87,9 @@ export async function tryPredicateReads(
   from = txn.snapshot.ts,
 ): Promise<boolean> {
   const { reads } = txn.footprint;
-  const wanted = txn.services.shortcuts['predicate-reads'] ? reads.predicateReadsAt(key) : [];
+  const wanted = txn.services.contention.isOff('predicate-reads')
+    ? []
+    : reads.predicateReadsAt(key);
   if (wanted.length === 0 || from === undefined) return false;
   // The transaction's own prepare records would count as changes.
   await txn.aborting;

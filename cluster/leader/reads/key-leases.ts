@@ -60,8 +60,7 @@ export class KeyLeases {
 
   /** Returns undefined if none of the written keys is leased. Without `writes`, every lease counts. */
   whenFree(writes?: readonly { readonly key: Key }[]): Promise<undefined> | undefined {
-    if (this.#granted.size + this.#pausedKeys.size === 0 || isBroken('TXN-37 write'))
-      return undefined;
+    if (this.#granted.size + this.#pausedKeys.size === 0 || isBroken('TXN-37')) return undefined;
     return this.#whenEnded(writes);
   }
 

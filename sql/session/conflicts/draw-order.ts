@@ -129,11 +129,6 @@ export class DrawOrder {
     this.draws = { ...noDraws(start), idTs: this.draws.idTs };
   }
 
-  /** True if the plans show that the transaction scans a column in which it stores a drawn value. */
-  get checksScans(): boolean {
-    return this.uses.hasReads && this.uses.scansPlannedDraw(this.draws);
-  }
-
   /** Returns false if `check` has nothing to do, which is the common case. */
   mayBeOutdated(txn: Pick<SessionTxn, 'snapshotTs'>): boolean {
     return this.hasId || this.#scansAfterDraw(txn);

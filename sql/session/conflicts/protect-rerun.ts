@@ -11,7 +11,6 @@ export function* protectRerun(
   const hasOlderSnapshot = block !== undefined && canAdvance(block);
   const protecting = block && ctx.reruns.protect();
   if (block === undefined || protecting === undefined) return;
-  block.sequences?.release();
   yield* wait(protecting);
   if (hasOlderSnapshot) yield* tryNewerSnapshot(block);
   renewTime(ctx, block);

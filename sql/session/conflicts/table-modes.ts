@@ -141,7 +141,6 @@ function* waitForTurn(
   const { database } = ctx.shared.catalogCache;
   const waiting = turn.take(Array.from(rivals, (rival) => turnKey(database, role, rival)));
   if (waiting === undefined) return false;
-  block.sequences?.release();
   yield* wait(waiting);
   return true;
 }

@@ -54,10 +54,6 @@ export class UsedColumns {
     }
   }
 
-  scansPlannedDraw(draws: Draws): boolean {
-    return this.#overlaps().some((overlap) => plannedAt(overlap, draws) !== TS_MAX);
-  }
-
   /** Returns the scans to check, each with the timestamp since which it must be unchanged. */
   *scansToCheck(draws: Draws, txn: SessionTxn): Steps<(readonly [Timestamp, ReadSelection])[]> {
     const overlaps = this.#overlaps();

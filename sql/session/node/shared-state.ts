@@ -33,7 +33,6 @@ import type { CallRunner } from '../../functions/offloaded-call.ts';
 import type { KnownSession } from '../../activity/known-session.ts';
 import type { Features } from './features.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
-import type { SequenceBorrower } from '../../sequences/sequence-borrower.ts';
 import type { IdRegistry } from '../versions/id-registry.ts';
 import type { NodeRoles } from '../../catalog/store/node-roles.ts';
 
@@ -71,7 +70,6 @@ export interface SharedState {
   readonly leaderRuns: LeaderRunBackoff;
   readonly sequences: SequenceAllocator;
   readonly reserves: SequenceReserves;
-  readonly borrower: SequenceBorrower;
   readonly sequenceLeases: SequenceLeases;
   readonly objectIds: ObjectIds;
   readonly transactionIds: IdRegistry;

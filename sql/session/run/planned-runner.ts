@@ -32,7 +32,6 @@ import type { Job, RunMode } from './job.ts';
 import type { Plan, PlanRequest } from '../../plan/statement-planner.ts';
 import { type PlannedStatement, plannedOf } from '../../parser/planned-statement.ts';
 import type { StatementNames } from '../catalog/planner-names.ts';
-import { expectImplicitSequences } from './expected-sequences.ts';
 import { sequenceNames } from '../catalog/sequence-names.ts';
 import { inStages } from './long-texts.ts';
 import { kindType, liftedValues } from './lifted-literals.ts';
@@ -564,7 +563,6 @@ export class PlannedRunner {
           callsVolatile: plan.calls === 'volatile',
           mayPresume,
         });
-        if (!plan.isReadOnly || plan.calls === 'volatile') expectImplicitSequences(ctx);
       }
       checkReadOnly(ctx, plan);
       const rows = yield* this.#open(plan, parameters, start);

@@ -65,7 +65,6 @@ import { unitAt } from './statement-retry.ts';
 import { StatementTimeout } from './statement-timeout.ts';
 import { rowRouteOf } from './statement-route.ts';
 import { finishPresuming, throwEarlierViolation } from './presuming-statement.ts';
-import { expectSequences } from './expected-sequences.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
@@ -416,10 +415,8 @@ export class StatementLifecycle {
     if (mode.isAlone && ctx.block === undefined && this.replayer.unit?.needsReplay !== true)
       return undefined;
     if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock) ctx.reruns.noteStatement();
-    if (traits.dataStatement !== undefined) {
+    if (traits.dataStatement !== undefined)
       statement.facts = factsOf(ctx, statement.text, traits, text, parsed);
-      expectSequences(ctx, statement, parsed ? parsed.end - parsed.start : text.length);
-    }
     return sourceOf(statement, text, parsed?.start, portal, mode.maxRows);
   }
 

@@ -25,8 +25,7 @@ import type { KnownSequence, TakenNumbers } from '../../sequences/sequence-numbe
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { ANY_TABLE, type SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { DrawOrder } from '../conflicts/draw-order.ts';
-import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
-import { type Timestamp, minTimestamp } from '../../../base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
 import { UnconfirmedNumbers } from './unconfirmed-numbers.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -101,7 +100,6 @@ interface DrawingSession {
           | 'hasWrites'
           | 'lockCount'
         >;
-        readonly sequences: BlockSequences | undefined;
       }
     | undefined;
   /** Gives a replayed statement the values that it drew before. */
@@ -380,14 +378,7 @@ export class SequenceState implements SequenceHooks {
       this.#call(pool.sequence, (allocator) => allocator.allocate(pool.sequence, count, read)),
     );
     if (opening !== undefined) yield* wait(opening);
-    const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);
-    block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt, pool.taken.values);
-    if (isRemote) {
-      const isAfterRound = hasSnapshot && block.txn.hasSeveralRanges;
-      block.sequences?.noteAllocation(pool.sequence.descriptor, isAfterRound);
-      if (count === 1 && pool.taken.askedAt === undefined)
-        block.sequences?.noteRequest(pool.sequence.descriptor);
-    }
+    block?.drawOrder.noteSequence(pool.sequence.descriptor, askedAt, pool.taken.values);
     pool.snapshotTs = block?.txn.snapshotTs;
     pool.next = 0;
     pool.takenCount += pool.taken.values.length;

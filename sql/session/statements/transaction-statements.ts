@@ -269,8 +269,6 @@ export function commitBlock(ctx: SessionContext, tag: string): Steps<string>;
 export function* commitBlock(ctx: SessionContext, tag?: string): Steps<string | void> {
   const { block } = ctx;
   if (block === undefined) return tag;
-  // A borrowed value counts as drawn before the snapshot, so scans that TXN-27 checks would need a round trip instead.
-  block.sequences?.beforeCommit(() => !block.drawOrder.checksScans && !ctx.turn.isWanted);
   // The commit itself may write, for example a notification, and has then verified the locks.
   const earlierCommitTs = ctx.lastCommitTs;
   const verifying = ctx.advisory.isInUse ? verifyLocksOfReader(ctx, block) : undefined;

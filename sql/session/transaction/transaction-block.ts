@@ -39,7 +39,6 @@ import type { OpenObjects } from '../large-objects/open-objects.ts';
 import type { CopyState } from '../conflicts/copy-state.ts';
 import { DrawOrder } from '../conflicts/draw-order.ts';
 import type { Moment } from '../state/message-time.ts';
-import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import type { RoutineVersion } from '../routines/routine-fences.ts';
 import type { BlockVersions } from '../versions/block-versions.ts';
 
@@ -145,8 +144,6 @@ export class TransactionBlock {
   log: BlockLog | undefined;
   /** Describes the block's last data statement, which is the context of the next one. */
   lastFacts: BlockStatementFacts | undefined;
-  /** Undefined until the first data statement of an explicit block that may write. */
-  sequences: BlockSequences | undefined;
   /** The total length of the long messages that the block's `BlockStatement`s keep. */
   keptTextLength = 0;
   /** The cluster transaction inside `txn`, without the session's temporary objects. */
@@ -312,7 +309,6 @@ export class TransactionBlock {
 
   rollback(): void {
     this.exported = undefined;
-    this.sequences?.release();
     this.txn.rollback();
     this.versions?.abort();
     this.#session.advisory.releaseSince(0);

@@ -1,8 +1,7 @@
 /**
  * A workload of inserts with sequence numbers, into a table whose unique keys and foreign key lie in several ranges.
  *
- * - A sequence number is higher than every number that any client had received when it asked (TXN-37). Clients pause
- *   often, so that nodes borrow the sequence and have it recalled.
+ * - A sequence number is higher than every number that any client had received when it asked (READ-3).
  * - Clients compete for the same ids and emails. No acknowledged row is overwritten, no email is stored twice, and no
  *   row references a missing team (TXN-34).
  */
