@@ -172,15 +172,8 @@ export interface LockOptions {
   readonly ignoresValues?: boolean | undefined;
   /** Switches the transaction to span locks now, without waiting until it has too many row locks. */
   readonly inSpans?: boolean | undefined;
-  /**
-   * Extra keys to read along with the locked rows, without locking them. Their values follow the locked rows in the
-   * result.
-   */
-  readonly alsoRead?: readonly Key[];
   /** Returns the locks that the statement will request next, in order. Free ones may be taken in the same request. */
   readonly upcoming?: (() => Iterable<UpcomingLock>) | undefined;
-  /** Returns keys that the caller is about to read. They may be fetched in the same round trip. */
-  readonly prefetch?: (() => readonly FencedKey[]) | undefined;
 }
 
 export interface ConstraintLockOptions extends Pick<LockOptions, 'timeoutMs'> {
@@ -450,17 +443,15 @@ export interface KvTxn {
   /** Undefined if every check must be made at once, as it must without `BeginOptions.mayPresume`. */
   readonly presumptions: Presumptions | undefined;
   /**
-   * Announces keys that the caller is about to read, so that one round trip can fetch them all. It adds nothing to the
-   * read set, and leaves errors to the reads.
+   * Announces keys that the caller is about to read. They are fetched in the round trip of its next read or lock. That adds
+   * nothing to the read set, and leaves errors to the reads. `prefetcher` is for reads whose keys are not known yet.
    */
-  prefetch(keys: () => readonly FencedKey[]): MaybePromise<void>;
+  prefetch(keys: () => readonly FencedKey[]): void;
   /**
-   * Like `prefetch`, for the many keys of a statement's later rows. The values may serve only to choose what to
-   * prefetch or lock next. Returns undefined after an error.
+   * Reads keys like `getMany`, but adds nothing to the read set, and leaves large values unfetched. So no result may depend
+   * on the values.
    */
-  lookAhead(
-    keys: readonly FencedKey[],
-  ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
+  peek(keys: readonly Key[], table: TableFence): MaybePromise<readonly (Uint8Array | undefined)[]>;
   /** Fetches the values that the rows of a read with `largeColumns` reference. */
   largeValues: LargeValueReader['largeValues'];
   /** Unless `isNeeded`, returns undefined while this node has had a replica of every range that it has read. */

@@ -46,7 +46,6 @@ import { commitWrites } from './commit/commit.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import type { TxnEnd } from './txn.ts';
 import { Footprint } from './footprint.ts';
-import { prefetchWhile } from './reads/prefetch.ts';
 import type { Change } from './reads/revalidation.ts';
 import { revalidate, revalidateReads } from './reads/revalidation.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
@@ -109,7 +108,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
     this.checkOwnWrites(table);
-    if (this.options.skipsRowLocks === true) return this.#readUnlocked(keys, table, options);
+    if (this.options.skipsRowLocks === true) return this.#readUnlocked(keys, table);
     const waiting = this.#beforeLock(keys, table, options);
     if (waiting !== undefined) return waiting.then(this.lock.bind(this, keys, table, options));
     const rows = this.#checkedLocks(this.#lockRows(keys, table, options));
@@ -142,14 +141,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     return this.#createdLocks?.releaseAheadDuring(request) ?? request;
   }
 
-  #readUnlocked(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    { alsoRead = [] }: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    const wanted = [...keys, ...alsoRead];
-    return thenMaybe(this.getMany(wanted, table), (values) =>
-      wanted.map((key, i) => ({ key, value: values[i] })),
+  #readUnlocked(keys: readonly Key[], table: TableFence | undefined): MaybePromise<LockedRow[]> {
+    return thenMaybe(this.getMany(keys, table), (values) =>
+      keys.map((key, i) => ({ key, value: values[i] })),
     );
   }
 
@@ -164,9 +158,12 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   ): MaybePromise<LockedRow[]> {
     if (options.isTentative === true) return this.#lockTentatively(keys, table, options);
     this.#spareLocks?.keep(keys);
-    const locks = this.#locks;
-    if (options.prefetch === undefined) return locks.lock(keys, table, options);
-    return prefetchWhile(this, options.prefetch, locks.lock.bind(locks, keys, table, options));
+    const locking = this.#locks.lock(keys, table, options);
+    // The plans of the next requests depend on which rows are known.
+    const fetching = this.prefetches?.running;
+    return fetching === undefined
+      ? locking
+      : thenMaybe(locking, (rows) => fetching.then(() => rows));
   }
 
   #lockTentatively(

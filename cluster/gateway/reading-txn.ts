@@ -32,7 +32,7 @@ import type { RangeReply } from '../protocol/replies.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { Footprint } from './footprint.ts';
 import { KEPT_KEYS_MAX } from './reads/known-rows.ts';
-import { lookAhead, prefetch, prefetchWhile } from './reads/prefetch.ts';
+import { Prefetches } from './reads/prefetch.ts';
 import { getKeys } from './reads/range-gets.ts';
 import { type ConflictAvoidance, PLAIN } from './reservations/conflict-avoidance.ts';
 import { FollowerReads } from './reads/follower-reads.ts';
@@ -69,6 +69,8 @@ export abstract class ReadingTxn {
   /** Replaced when the transaction first may reserve, or has to wait for a reservation at its commit. */
   avoidance: ConflictAvoidance = PLAIN;
   waitCount = 0;
+  /** Created by the first call of `prefetch`. */
+  prefetches: Prefetches | undefined;
   protected readonly lifecycle = new TxnLifecycle();
 
   constructor(services: TxnServices, options: BeginOptions) {
@@ -252,7 +254,6 @@ export abstract class ReadingTxn {
     });
   }
 
-  /** Reads keys at the snapshot, with the transaction's own writes, and adds nothing to the read set. */
   peek(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
     return this.footprint.writes.overlay(keys, (missing) => this.#valuesOf(missing, table));
   }
@@ -272,16 +273,12 @@ export abstract class ReadingTxn {
     }
   }
 
-  prefetch(keys: () => readonly FencedKey[]): MaybePromise<void> {
-    return this.snapshot.ts === undefined ? undefined : prefetch(this, keys);
+  prefetch(keys: () => readonly FencedKey[]): void {
+    (this.prefetches ??= new Prefetches(this)).add(keys);
   }
 
   get needsExactReads(): boolean {
     return this.options.isQuery !== true && this.options.asOf === undefined;
-  }
-
-  lookAhead(keys: readonly FencedKey[]): MaybePromise<Values | undefined> {
-    return keys.length === 0 ? [] : lookAhead(this, keys);
   }
 
   prefetcher(isNeeded = false, writes?: () => WriteBuffer): KvPrefetcher | undefined {
@@ -440,32 +437,36 @@ export abstract class ReadingTxn {
     if (table === undefined) return this.#readKeys(keys, table, false);
     const known = this.footprint.rows.find(keys, table, this.snapshot.ts);
     if (known !== undefined) return this.checked(known);
-    const maySaveRequests = this.snapshot.ts === undefined || !this.footprint.rows.isEmpty;
-    return maySaveRequests &&
-      keys.length > 1 &&
-      keys.length <= KEPT_KEYS_MAX.value &&
-      this.hasSeveralRanges
-      ? this.#valuesOfSeveral(keys, table)
-      : this.#readKeys(keys, table, false);
+    if (this.snapshot.ts === undefined) return this.#openAndRead(keys, table);
+    const running = this.prefetches?.running;
+    if (running !== undefined) return running.then(this.#valuesOf.bind(this, keys, table));
+    return this.#readUnknown(keys, table);
   }
 
-  /** Reads only the keys that are not known. If they lie in several ranges, they share the snapshot's round trip. */
-  #valuesOfSeveral(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
-    const { snapshot, footprint, access } = this;
-    const first = this.services.router.find(must(keys[0]));
-    const open = (): MaybePromise<Timestamp> => snapshot.read(() => access.open(first));
-    const opening =
-      snapshot.ts === undefined && !spanHasAll(first, keys)
-        ? prefetchWhile(this, () => keys.map((key) => ({ key, table })), open)
-        : undefined;
-    return thenMaybe(opening, () => {
-      const known = keys.map((key) => footprint.rows.find([key], table, snapshot.ts));
-      const missing = keys.filter((_, i) => known[i] === undefined);
-      if (missing.length === keys.length) return this.#readKeys(keys, table, false);
-      return thenMaybe(this.#readKeys(missing, table, false), (values) => {
-        let next = 0;
-        return known.map((row) => (row === undefined ? values[next++] : row[0]));
-      });
+  /** Keys that lie in several ranges share the snapshot's round trip, as do all that have been announced. */
+  #openAndRead(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
+    const [key] = keys;
+    if (key === undefined) return this.#readKeys(keys, table, false);
+    const first = this.services.router.find(key);
+    const isSpread = keys.length <= KEPT_KEYS_MAX.value && !spanHasAll(first, keys);
+    if (isSpread) this.prefetch(() => keys.map((each) => ({ key: each, table })));
+    else if (this.prefetches?.running === undefined) return this.#readKeys(keys, table, false);
+    const opening = this.snapshot.read(() => this.access.open(first));
+    return thenMaybe(opening, () => this.#valuesOf(keys, table));
+  }
+
+  /** Leaves out the keys that are known, if that can save a request. */
+  #readUnknown(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
+    const { snapshot, footprint } = this;
+    const mayBeKnown = keys.length <= KEPT_KEYS_MAX.value || this.prefetches !== undefined;
+    if (keys.length === 1 || footprint.rows.isEmpty || !mayBeKnown || !this.hasSeveralRanges)
+      return this.#readKeys(keys, table, false);
+    const known = keys.map((key) => footprint.rows.find([key], table, snapshot.ts));
+    const missing = keys.filter((_, i) => known[i] === undefined);
+    if (missing.length === keys.length) return this.#readKeys(keys, table, false);
+    return thenMaybe(this.#readKeys(missing, table, false), (values) => {
+      let next = 0;
+      return known.map((row) => (row === undefined ? values[next++] : row[0]));
     });
   }
 

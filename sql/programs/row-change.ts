@@ -298,15 +298,14 @@ export class CompiledChange {
     // Only the arbiters decide what an upsert does. Its other keys can be presumed to be unused.
     const arbiters = txn.presumptions && this.#arbiters;
     const keys = arbiters ? unique.filter((k) => arbiters.has(indexOfKey(codec, k).id)) : unique;
-    const prefetch = (): readonly Reference[] =>
-      referencesOf(args.links, undefined, row, args).present;
+    if (keys.length > 0 && args.links.length > 0 && txn.presumptions === undefined)
+      txn.prefetch(() => referencesOf(args.links, undefined, row, args).present);
     const options = {
       strength: lock.strength,
       wait: lock.wait,
       timeoutMs: lock.timeoutMs,
       isUpsert: true,
       isImplicit: lock.isImplicit,
-      prefetch: args.links.length === 0 || txn.presumptions !== undefined ? undefined : prefetch,
     };
     const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, this.fence, options));
     const values = locked.map((each) => each.value);

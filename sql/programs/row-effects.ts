@@ -58,8 +58,8 @@ export function writeUnlessUsed(
     timeoutMs: lock.timeoutMs,
     isClaim: true,
     isImplicit: lock.isImplicit,
-    prefetch: () => effects.present,
   };
+  if (effects.present.length > 0) txn.prefetch(() => effects.present);
   return thenMaybe(txn.lock(unused, table, claim), (locked) => {
     let at = 0;
     while (at < unused.length && locked[at]?.value === undefined) at++;
@@ -77,10 +77,8 @@ function writeUnless(
 }
 
 export function arePresent(txn: RowTxn, keys: readonly FencedKey[]): MaybePromise<boolean> {
-  const fetching = keys.length > 1 ? txn.prefetch(() => keys) : undefined;
-  return fetching instanceof Promise
-    ? fetching.then(arePresentFrom.bind(undefined, txn, keys, 0, PRESENT))
-    : arePresentFrom(txn, keys, 0, PRESENT);
+  if (keys.length > 1) txn.prefetch(() => keys);
+  return arePresentFrom(txn, keys, 0, PRESENT);
 }
 
 const PRESENT: readonly boolean[] = [true];

@@ -259,16 +259,16 @@ export class SequenceAllocator {
     }
     const { kv, keys, reserves } = this.#parts;
     const key = keys.sequence(descriptor.stateId);
-    const alsoRead = [keys.descriptor(descriptor.id)];
     for (let tries = 1; ; tries++) {
       const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal: new AbortController().signal });
       try {
-        const [row, known] = await txn.lock([key], undefined, { ...LOCK, alsoRead });
+        const [row] = await txn.lock([key], undefined, LOCK);
+        const known = await txn.get(keys.descriptor(descriptor.id), undefined);
         // Reads are validated at commit, so a descriptor change after this check is detected too.
-        if (!isOwn && !isCurrentVersion(descriptor, known?.value))
+        if (!isOwn && !isCurrentVersion(descriptor, known))
           throw new SequenceChanged(descriptor.id);
         const stored = stateOf(descriptor, row?.value);
-        const next = change(await reserves.exact(stored, true), known?.value);
+        const next = change(await reserves.exact(stored, true), known);
         if (next === stored) {
           txn.rollback();
           return;

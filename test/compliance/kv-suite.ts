@@ -395,14 +395,14 @@ export function kvSuite(name: string, make: () => Promise<KvClient> | KvClient):
       },
     );
 
-    it('looks ahead at rows without depending on them', async () => {
+    it('peeks at rows without depending on them', async () => {
       const kv = await make();
       await put(kv, ['a', '1']);
       const txn = begin(kv);
       await txn.put(k('b'), bytes('2'), NONE);
       const table = { tableId: TABLE, version: 0 };
-      const values = await txn.lookAhead(['a', 'b', 'c'].map((key) => ({ key: k(key), table })));
-      expect(values?.map(text)).toEqual(['1', '2', undefined]);
+      const values = await txn.peek([k('a'), k('b'), k('c')], table);
+      expect(values.map(text)).toEqual(['1', '2', undefined]);
       await put(kv, ['a', '3']);
       await txn.commit();
       expect(await scan(begin(kv), '')).toEqual(['a=3', 'b=2']);

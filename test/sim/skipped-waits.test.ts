@@ -85,7 +85,7 @@ describe('a lone statement whose row is locked', () => {
     const sink = new CollectingSink(() => caller.session.format());
     const seen: string[] = [];
     sink.notice = ({ message }) => void seen.push(message);
-    const calling = caller.session.simpleQuery(text, sink).then(
+    const calling = (async () => caller.session.simpleQuery(text, sink))().then(
       () => seen.push(['done', ...sink.results.flatMap(({ rows }) => rows.flat())].join(' ')),
       (error: Error) => seen.push(error.message),
     );

@@ -28,7 +28,6 @@ import type {
   SkipLockedOptions,
   SkipLockedResult,
   KvCursor,
-  FencedKey,
   KvKeySet,
   KvMark,
   KvSources,
@@ -376,8 +375,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return undefined;
   }
 
-  lookAhead(keys: readonly FencedKey[]): (Uint8Array | undefined)[] {
-    return keys.map(({ key }) => this.#writes.newest(key, this.#snapshot()));
+  peek(keys: readonly Key[]): (Uint8Array | undefined)[] {
+    return keys.map((key) => this.#writes.newest(key, this.#snapshot()));
   }
 
   largeValues(references: readonly LargeValue[]): Uint8Array[] {
@@ -427,17 +426,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
-    const { alsoRead } = options;
     // Locking rows also takes a shared lock on the schema fence, so that schema changes wait for this transaction.
     const shared = table === undefined ? undefined : this.#shareFence(table.tableId, options);
-    const rows = thenMaybe(shared, () => this.#lockFrom(keys, 0, table, options));
-    if (alsoRead === undefined) return rows;
-    return thenMaybe(rows, (locked) =>
-      thenMaybe(this.getMany(alsoRead, undefined), (values) => [
-        ...locked,
-        ...alsoRead.map((key, i) => ({ key, value: values[i] })),
-      ]),
-    );
+    return thenMaybe(shared, () => this.#lockFrom(keys, 0, table, options));
   }
 
   #shareFence(tableId: number, options: LockOptions): MaybePromise<void> {

@@ -17,8 +17,6 @@ import type { Footprint } from '../footprint.ts';
 /** One call of `lock`. */
 export interface LockCall {
   readonly keys: readonly Key[];
-  /** The keys whose rows are returned: `keys`, followed by `options.alsoRead`. */
-  readonly wanted: readonly Key[];
   readonly table: TableFence | undefined;
   readonly options: LockOptions;
   /** The result, if the request that was sent before the snapshot is valid at it. */
@@ -44,15 +42,18 @@ export class FirstLock implements FirstRequest<Reply> {
   readonly #requests: Requests;
   readonly #range: RangeDescriptor;
   readonly #call: LockCall;
+  readonly #announced: readonly (() => readonly FencedKey[])[];
   #prefetched = NO_KEYS;
 
-  /** All keys of the call must lie in `range`. */
+  /** All keys of the call must lie in `range`. The request also reads the `announced` keys that do. */
   constructor(
     footprint: Pick<Footprint, 'fences' | 'rows'>,
     requests: Requests,
     range: RangeDescriptor,
     call: LockCall,
+    announced: readonly (() => readonly FencedKey[])[] = [],
   ) {
+    this.#announced = announced;
     this.#footprint = footprint;
     this.#requests = requests;
     this.#range = range;
@@ -63,17 +64,20 @@ export class FirstLock implements FirstRequest<Reply> {
     const { keys, table, options } = this.#call;
     const wanted = { keys, fences: this.#footprint.fences.fencesToCheck(table), options, opening };
     // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
-    const more = options.alsoRead === undefined ? options.prefetch?.() : undefined;
+    const more = this.#announced.flatMap((keysOf) => keysOf());
     return this.#requests.request(
       this.#range,
-      more?.length ? this.#withReads(wanted, more) : wanted,
+      more.length > 0 ? this.#withReads(wanted, more) : wanted,
     );
   }
 
   #withReads(wanted: WantedLocks, more: readonly FencedKey[]): WantedLocks {
-    const here = (this.#prefetched = more.filter(({ key }) => spanContains(this.#range, key)));
-    if (here.length === 0) return wanted;
-    const fences = here.flatMap(({ table }) => this.#footprint.fences.fencesToCheck(table));
+    const here = more.filter(({ key }) => spanContains(this.#range, key));
+    if (here.length === 0 || !this.#footprint.rows.makeRoom(here.length)) return wanted;
+    this.#prefetched = here;
+    const fences = [...new Set(here.map(({ table }) => table))].flatMap((table) =>
+      this.#footprint.fences.fencesToCheck(table),
+    );
     return {
       ...wanted,
       fences: wanted.fences.concat(fences),
@@ -89,7 +93,7 @@ export class FirstLock implements FirstRequest<Reply> {
   }
 
   accept(reply: Reply, ts: Timestamp): void {
-    const { keys, wanted, table, options } = this.#call;
+    const { keys, table, options } = this.#call;
     const { grant, rows } = must(reply);
     reached('lock: the reply served as the gather');
     this.#requests.keepGrant(grant, this.#range);
@@ -99,7 +103,7 @@ export class FirstLock implements FirstRequest<Reply> {
       this.#footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts);
     }
     this.#requests.keepRows(keys, values, table, options.strength, ts);
-    this.#call.rows = this.#requests.rowsOf(wanted, values, options);
+    this.#call.rows = this.#requests.rowsOf(keys, values, options);
   }
 
   keepLocks(reply: Reply): void {

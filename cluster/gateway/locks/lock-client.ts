@@ -55,11 +55,9 @@ export interface WantedLocks {
   readonly fences: readonly TableFence[];
   /** Ids of tables whose schema fences are also to be locked. */
   readonly fenceLocks?: readonly number[];
-  readonly options: Pick<
-    LockOptions,
-    'strength' | 'timeoutMs' | 'alsoRead' | 'inSpans' | 'isClaim'
-  > &
-    Pick<LockRequest, 'wait'>;
+  readonly options: Pick<LockOptions, 'strength' | 'timeoutMs' | 'inSpans' | 'isClaim'> &
+    Pick<LockRequest, 'wait'> &
+    Partial<Pick<LockRequest, 'alsoRead'>>;
   readonly limitRows?: number;
   readonly isAhead?: boolean;
   readonly skipsValues?: boolean;

@@ -51,6 +51,7 @@ import { type KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { Values } from '../reads/known-rows.ts';
+import type { Prefetches } from '../reads/prefetch.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
 import type { OptimisticTxn } from './optimistic-locks.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
@@ -71,6 +72,7 @@ type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
     readonly access: AccessExecutor;
     readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'isAhead' | 'hasAhead' | 'releaseAhead'>;
     readonly avoidance: { excludesWriters(keys: readonly Key[]): boolean };
+    readonly prefetches: Pick<Prefetches, 'unopened'> | undefined;
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
     /** Returns the error for a snapshot that cannot advance, because a read has changed. */
@@ -113,8 +115,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
-    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-    const call: LockCall = { keys, wanted, table, options, rows: undefined, skipsValues: false };
+    const call: LockCall = { keys, table, options, rows: undefined, skipsValues: false };
     if (table === undefined) return this.#confirmAndLock(call);
     const isImplicit = options.isImplicit === true;
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
@@ -124,8 +125,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     const plan = isImplicit ? this.#planWrite(call, table) : undefined;
     if (plan === undefined || plan.readsAt === 'leader') {
       const isPlain = isImplicit || options.isClause === true;
-      if (!isPlain || !this.#maySkipWait(call.wanted, keys, table, options))
-        return this.#confirmAndLock(call);
+      if (!isPlain || !this.#maySkipWait(keys, table, options)) return this.#confirmAndLock(call);
       this.optimistic.skipWait();
     }
     const values =
@@ -138,7 +138,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
 
   #rowsOrLock(call: LockCall, values: Values | undefined): MaybePromise<LockedRow[]> {
     if (values === undefined) return this.#confirmAndLock(call);
-    return this.rowsOf(call.wanted, values, call.options);
+    return this.rowsOf(call.keys, values, call.options);
   }
 
   /**
@@ -186,7 +186,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
 
   /* ---------- optimistic locks (TXN-34) ---------- */
 
-  #planWrite({ keys, wanted, options }: LockCall, table: TableFence): AccessPlan {
+  #planWrite({ keys, options }: LockCall, table: TableFence): AccessPlan {
     const { self, router, clock, contention, openingRounds, shortcuts } = this.#services;
     const {
       snapshot: { ts },
@@ -197,7 +197,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     const { tableId } = table;
     const range = router.find(keys[0] as Key);
     const leader = router.leaderOf(range.rangeId);
-    const isInOneRange = spanHasAll(range, wanted);
+    const isInOneRange = spanHasAll(range, keys);
     const earlierLocks = !optimistic.mustPrecede(keys, options.isClaim === true)
       ? 'none'
       : optimistic.hasAll(keys, options.strength)
@@ -233,23 +233,18 @@ export class TxnLocks implements LockRequests, AheadRequests {
         footprint.rows.find(keys, table, ts) === undefined,
     };
     const plan = this.#txn.access.plan(access, range.rangeId);
-    if (plan.trains === 'first lock') this.#first = { tableId, keyCount: wanted.length };
+    if (plan.trains === 'first lock') this.#first = { tableId, keyCount: keys.length };
     return plan;
   }
 
   /** TXN-64: a wait is skipped only if the rows are here, which also shows that their leader has seen the snapshot. */
-  #maySkipWait(
-    wanted: readonly Key[],
-    keys: readonly Key[],
-    table: TableFence,
-    options: LockOptions,
-  ): boolean {
+  #maySkipWait(keys: readonly Key[], table: TableFence, options: LockOptions): boolean {
     const { statement, snapshot, followerReads, access } = this.#txn;
     const { self, router, contention } = this.#services;
     if (statement?.isLone !== true || !contention.isUncontended(table.tableId)) return false;
     if (!this.optimistic.maySkipWaits || !this.optimistic.mayAdd(keys, options)) return false;
     const range = router.find(must(keys[0]));
-    if ((router.leaderOf(range.rangeId) ?? self) === self || !spanHasAll(range, wanted))
+    if ((router.leaderOf(range.rangeId) ?? self) === self || !spanHasAll(range, keys))
       return false;
     const plan = access.plan(
       { kind: 'lone lock', isClosed: followerReads.isLocal(range, must(snapshot.ts)) },
@@ -266,12 +261,12 @@ export class TxnLocks implements LockRequests, AheadRequests {
     this.#services.openingRounds.forecasts.noteFirstLock(tableId, hasFurtherReads);
   }
 
-  /** Returns the values of `wanted` at the snapshot, or undefined if the keys need an ordinary request. */
+  /** Returns the values at the snapshot, or undefined if the keys need an ordinary request. */
   #lockOptimistically(
-    { keys, wanted, options }: LockCall,
+    { keys, options }: LockCall,
     table: TableFence,
   ): MaybePromise<Values | undefined> {
-    const reading = options.ignoresValues === true ? [] : this.#txn.peek(wanted, table);
+    const reading = options.ignoresValues === true ? [] : this.#txn.peek(keys, table);
     return thenMaybe(reading, (values: Values) => {
       // An INSERT of a key that is in use waits for a transaction that may be deleting it.
       if (options.isClaim === true && keys.some((_, i) => values[i] !== undefined))
@@ -286,12 +281,12 @@ export class TxnLocks implements LockRequests, AheadRequests {
    * as the gather, that round trip lets the local replicas serve the later statements.
    */
   async #lockWhileOpening(
-    { keys, wanted, options }: LockCall,
+    { keys, options }: LockCall,
     table: TableFence,
   ): Promise<Values | undefined> {
     const [replies, values] = await allEnded([
       this.optimistic.tryAll(keys, table, options),
-      (async () => this.#txn.peek(wanted, table))(),
+      (async () => this.#txn.peek(keys, table))(),
     ]);
     const ts = await this.#txn.snapshot.read();
     if (replies === false || replies.some(({ newestTs }) => newestTs > ts)) return undefined;
@@ -331,7 +326,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
 
   #confirmAndLock(call: LockCall): MaybePromise<LockedRow[]> {
     const { keys, table, options } = call;
-    if (keys.length > 0 && table !== undefined && options.alsoRead === undefined) {
+    if (keys.length > 0 && table !== undefined) {
       const { footprint, snapshot } = this.#txn;
       const known = footprint.rows.find(keys, table, snapshot.ts, options.strength);
       if (known !== undefined) return this.rowsOf(keys, known, options);
@@ -357,14 +352,14 @@ export class TxnLocks implements LockRequests, AheadRequests {
   }
 
   /** Reads rows that the first request has locked. Unlike a lock request, a read may be served by a local replica. */
-  async #readLocked({ keys, wanted, table, options }: LockCall): Promise<LockedRow[]> {
+  async #readLocked({ keys, table, options }: LockCall): Promise<LockedRow[]> {
     reached('lock: the rows of a first lock were read again');
     const txn = this.#txn;
     const read = (): MaybePromise<Values> =>
-      table === undefined ? txn.getMany(wanted, undefined) : txn.peek(wanted, table);
+      table === undefined ? txn.getMany(keys, undefined) : txn.peek(keys, table);
     const values = await (txn.access.rounds?.withoutTraining(read) ?? read());
     if (table !== undefined) this.#keepPeeked(keys, values, table, options.strength);
-    return this.rowsOf(wanted, values, options);
+    return this.rowsOf(keys, values, options);
   }
 
   /**
@@ -372,15 +367,15 @@ export class TxnLocks implements LockRequests, AheadRequests {
    * opening round goes beside it (TXN-31). Returns undefined if the snapshot must be taken first.
    */
   #openByLock(call: LockCall): MaybePromise<Timestamp | undefined> {
-    const { wanted } = call;
+    const { keys } = call;
     const { footprint, access } = this.#txn;
-    if (wanted.length === 0 || footprint.reads.count > 0) return undefined;
-    const range = this.#services.router.find(must(wanted[0]));
-    if (!spanHasAll(range, wanted)) return undefined;
-    const first = new FirstLock(footprint, this, range, call);
+    if (keys.length === 0 || footprint.reads.count > 0) return undefined;
+    const range = this.#services.router.find(must(keys[0]));
+    if (!spanHasAll(range, keys)) return undefined;
+    const first = new FirstLock(footprint, this, range, call, this.#txn.prefetches?.unopened);
     if (call.options.isClause === true && call.table !== undefined) {
       const { tableId } = call.table;
-      this.#first = { tableId, keyCount: wanted.length };
+      this.#first = { tableId, keyCount: keys.length };
       first.expectsReads = this.#services.openingRounds.forecasts.expectsReadsAfterLock(tableId);
     }
     return access.open(range, first);
@@ -397,7 +392,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
 
   /** `range` has the first key. */
   #lockOwn(range: RangeDescriptor, call: LockCall): MaybePromise<LockedRow[]> {
-    if (!spanHasAll(range, call.wanted)) return this.#lockSlow(call);
+    if (!spanHasAll(range, call.keys)) return this.#lockSlow(call);
     const reply = this.#requestFor(range, call);
     if (reply instanceof Promise) return reply.then(this.#rowsOrRegroup.bind(this, range, call));
     return this.#rowsOrRegroup(range, call, reply);
@@ -416,8 +411,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     const { table, options } = call;
     const upcoming = this.#txn.statement?.upcoming;
     if (upcoming === undefined || table === undefined || !this.#mayLockAhead) return undefined;
-    if (options.alsoRead !== undefined || options.inSpans === true || options.wait !== 'block')
-      return undefined;
+    if (options.inSpans === true || options.wait !== 'block') return undefined;
     const { router, self, shortcuts } = this.#services;
     if (!shortcuts['look-ahead-locks'] || router.leaderOf(range.rangeId) === self) return undefined;
     // A claim can pass unconfirmed locks, but the rows of the later statements must not.
@@ -482,8 +476,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     }
     this.#mayLockAhead &&= values !== undefined;
     if (!this.#mayLockAhead) await this.#releaseAhead();
-    if (options.alsoRead !== undefined || !keys.every((key) => values?.has(key) === true))
-      return this.#lockSlow(call);
+    if (!keys.every((key) => values?.has(key) === true)) return this.#lockSlow(call);
     return this.rowsOf(
       keys,
       keys.map((key) => values?.get(key)),
@@ -491,17 +484,12 @@ export class TxnLocks implements LockRequests, AheadRequests {
     );
   }
 
-  async #lockSlow({
-    keys,
-    table,
-    options: { alsoRead = [], ...options },
-  }: LockCall): Promise<LockedRow[]> {
+  async #lockSlow({ keys, table, options }: LockCall): Promise<LockedRow[]> {
     const found = new Map<Key, LockedRow>();
     let moved: KvError | undefined;
     await byRange(this.#services.router, new Set(keys), placeKey, async (range, here) => {
       const part = {
         keys: here,
-        wanted: here,
         table,
         options,
         rows: undefined,
@@ -522,19 +510,14 @@ export class TxnLocks implements LockRequests, AheadRequests {
       }
     });
     if (moved !== undefined) throw moved;
-    const rows = keys.map((key) => must(found.get(key)));
-    if (alsoRead.length === 0) return rows;
-    const values = await this.#txn.getMany(alsoRead, undefined);
-    return [...rows, ...alsoRead.map((key, i) => ({ key, value: values[i] }))];
+    return keys.map((key) => must(found.get(key)));
   }
 
   /** Requests keys that lie in one range. Returns undefined if the range has split or merged. */
   #requestFor(range: RangeDescriptor, call: LockCall): MaybePromise<LockedReply | undefined> {
     const { keys, table, options } = call;
     call.skipsValues =
-      options.ignoresValues === true &&
-      options.alsoRead === undefined &&
-      keys.length >= bulkSizes.valuelessLocks.value;
+      options.ignoresValues === true && keys.length >= bulkSizes.valuelessLocks.value;
     const fences = this.#txn.footprint.fences.fencesToCheck(table);
     // `releaseAheadUnlessPredicted` has seen these keys.
     return this.#send(range, { keys, fences, options, skipsValues: call.skipsValues });
@@ -547,17 +530,17 @@ export class TxnLocks implements LockRequests, AheadRequests {
   }
 
   #rowsIn(call: LockCall, reply: LockedReply): LockedRow[] {
-    const { keys, wanted, table, options } = call;
+    const { keys, table, options } = call;
     const ts = must(this.#txn.snapshot.ts);
     assert(reply.newestTs <= ts, 'a locked row is above the snapshot');
     if (call.skipsValues) {
       if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
       return keys.map((key) => ({ key, value: undefined }));
     }
-    assert(reply.rows.length === wanted.length, 'a lock reply has the wrong number of rows');
+    assert(reply.rows.length === keys.length, 'a lock reply has the wrong number of rows');
     const values = reply.rows.map(valueOf);
     this.keepRows(keys, values, table, options.strength, ts);
-    return this.rowsOf(wanted, values, options);
+    return this.rowsOf(keys, values, options);
   }
 
   /** A caller that asks for span locks has scanned all rows from the first key to the last. */
@@ -653,7 +636,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     { strength, accepts }: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult | undefined> {
     const options = { strength, wait: 'block', timeoutMs: 0 } as const;
-    if (keys.length === 0 || !this.#maySkipWait(keys, keys, table, options)) return undefined;
+    if (keys.length === 0 || !this.#maySkipWait(keys, table, options)) return undefined;
     const txn = this.#txn;
     const rows = thenMaybe(txn.peek(keys, table), (stored) =>
       wholeValues(txn, keys, stored, table),

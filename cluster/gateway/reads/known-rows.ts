@@ -65,6 +65,15 @@ export class KnownRows {
     this.#isEnlarged = true;
   }
 
+  /** Prepares for rows that are fetched ahead of their use. Returns false if so many cannot be kept. */
+  makeRoom(count: number): boolean {
+    if (count <= KEPT_KEYS_MAX.value) return true;
+    if (count > AHEAD_ROWS_MAX.value || !this.mayEnlarge) return false;
+    this.enlarge();
+    return true;
+  }
+
+  /** Like `addAll`, but ignores the rows of a large request. */
   add(
     keys: readonly Key[],
     values: Values,
@@ -73,7 +82,18 @@ export class KnownRows {
     until = since,
     strength?: LockStrength,
   ): void {
-    if (keys.length > KEPT_KEYS_MAX.value) return;
+    if (keys.length <= KEPT_KEYS_MAX.value)
+      this.addAll(keys, values, table, since, until, strength);
+  }
+
+  addAll(
+    keys: readonly Key[],
+    values: Values,
+    table: TableFence,
+    since: Timestamp,
+    until = since,
+    strength?: LockStrength,
+  ): void {
     const isEnlarged = this.#isEnlarged && (this.#room === undefined || this.#room.freeBytes > 0);
     const bytesMax = isEnlarged ? AHEAD_BYTES_MAX.value : BYTES_MAX.value;
     const rows = (this.#rows ??= new Map<Key, KnownRow>());

@@ -271,22 +271,15 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
       this.#tracker.noteWrite(this.#statement, table.tableId, keys[i] as Key);
     const waiting =
       (mayQueue && !this.#txn.services.hotSpans.isEmpty ? this.#enterKeys(keys) : undefined) ??
-      (this.#run && this.#reserveLocked(keys, options, this.#run));
+      (this.#run && this.#reserveLocked(keys, this.#run));
     // After a wait, the transaction calls this method again.
     if (mayQueue && waiting === undefined) this.#trail.noteLock(keys);
     return waiting;
   }
 
-  #reserveLocked(
-    keys: readonly Key[],
-    { alsoRead = [] }: LockOptions,
-    { failures }: ProtectedRun,
-  ): Promise<void> | undefined {
+  #reserveLocked(keys: readonly Key[], { failures }: ProtectedRun): Promise<void> | undefined {
     const areLocked = failures < FAILURES_WITH_LOCKS;
-    return (
-      this.#reserve({ reads: alsoRead.map((key) => pointRead(key)) }) ??
-      this.#reserve({ reads: keys.map((key) => pointRead(key)), areLocked })
-    );
+    return this.#reserve({ reads: keys.map((key) => pointRead(key)), areLocked });
   }
 
   excludesWriters(keys: readonly Key[]): boolean {

@@ -256,15 +256,15 @@ export class InheritanceWriter implements RowWriter {
       // The row fails again in its turn.
       if (!isStatementError(error)) throw error;
     }
-    yield* this.#prefetchReferenced(placed);
+    this.#prefetchReferenced(placed);
   }
 
   /** Each partition checks its own foreign keys, which would take a round trip for each. */
-  *#prefetchReferenced(rows: readonly Routed[]): Steps<void> {
+  #prefetchReferenced(rows: readonly Routed[]): void {
     const { txn } = this.#ports;
     if (this.#writers.size <= FEW_PARTITIONS.value || prefetcherOf(txn) === undefined) return;
     const keys = attempt(() => rows.flatMap(({ writer, row }) => writer.referencedKeys([row])));
-    yield* wait(txn.lookAhead(keys ?? []));
+    txn.prefetch(() => keys ?? []);
   }
 
   keyOf(row: Row): Key {
@@ -323,7 +323,7 @@ export class InheritanceWriter implements RowWriter {
         if (keys !== undefined) yield* keys.before(at);
         failure = (yield* checkUniqueKeys(share, locks, failure, keys?.locks)) ?? failure;
       }
-      if (keys !== undefined) yield* this.#prefetchReferenced(ordered);
+      if (keys !== undefined) this.#prefetchReferenced(ordered);
     }
     if (failure !== undefined) {
       this.failedRow = failure.place;

@@ -337,19 +337,17 @@ export class TableWriter {
     return this.table.hasPrimaryKey && claims.length === rows.length ? claims : undefined;
   }
 
-  /**
-   * Returns the options for locking the keys of new rows. The same round trip can fetch the rows that they reference.
-   */
+  /** Returns the options for locking the keys of new rows, and announces the rows that they reference. */
   #lockFor(
     rows: readonly Row[],
     isClaim: boolean,
     upcoming?: LockOptions['upcoming'],
   ): LockOptions {
-    const { lock, watcher } = this.#ports;
+    const { txn, lock, watcher } = this.#ports;
     // If further rows follow, the foreign key checks read the referenced rows of all in one request.
     const mayPrefetch =
       watcher !== undefined && upcoming === undefined && rows.length <= PREFETCHED_ROWS_MAX.value;
-    const prefetch = mayPrefetch ? () => this.referencedKeys(rows) : undefined;
+    if (mayPrefetch) txn.prefetch(() => this.referencedKeys(rows));
     return {
       strength: lock.strength,
       wait: lock.wait,
@@ -357,7 +355,6 @@ export class TableWriter {
       isClaim,
       isUpsert: !isClaim,
       isImplicit: lock.isImplicit,
-      prefetch,
       upcoming,
     };
   }
@@ -645,12 +642,12 @@ export class TableWriter {
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const { txn } = this.#ports;
     const first = keys.reduce((least, key) => (key < least ? key : least));
-    const alsoRead = keys.filter((key) => key !== first);
-    const claiming = { ...this.#lockFor(batch, true), alsoRead };
-    const rows = yield* wait(txn.lock([first], this.codec.keyFence, claiming));
+    const table = this.codec.keyFence;
+    if (keys.length > 1)
+      txn.prefetch(() => keys.filter((key) => key !== first).map((key) => ({ key, table })));
+    const [locked] = yield* wait(txn.lock([first], table, this.#lockFor(batch, true)));
     this.#hasLockedRow = true;
-    const found = new Map(rows.map(({ key, value }) => [key, value]));
-    return keys.map((key) => found.get(key));
+    return keys.length > 1 ? yield* wait(txn.getMany(keys, table)) : [locked?.value];
   }
 
   #duplicate(key: Key, row: Row): SqlError {

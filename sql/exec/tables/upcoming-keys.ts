@@ -143,15 +143,11 @@ export class UpcomingKeys {
       (claim) => claim?.keys.map((key) => ({ key, table: claim.codec.keyFence })) ?? [],
     );
     if (keys.length === 0) return;
-    const values = yield* wait(this.#txn.lookAhead(keys));
-    if (values === undefined) {
-      this.#window = [];
-      return;
-    }
-    const rows = yield* wait(this.#txn.lookAhead(this.#resolveConflicts(values)));
+    const values = yield* peekAll(this.#txn, keys);
+    const rows = yield* peekAll(this.#txn, this.#resolveConflicts(values));
     let bytes = 0;
     for (const { key } of keys) bytes += key.length;
-    for (const value of values.concat(rows ?? [])) bytes += value?.length ?? 0;
+    for (const value of values.concat(rows)) bytes += value?.length ?? 0;
     this.#keysMax = Math.min(WINDOW_KEYS_MAX.value, (keys.length * WINDOW_BYTES.value) / bytes);
   }
 
@@ -174,4 +170,16 @@ export class UpcomingKeys {
     });
     return rows;
   }
+}
+
+/** Fetches the keys of all tables in one round trip, and returns their values. */
+function* peekAll(txn: KvTxn, keys: readonly FencedKey[]): Steps<(Uint8Array | undefined)[]> {
+  txn.prefetch(() => keys);
+  const found = new Map<Key, Uint8Array | undefined>();
+  for (const [table, items] of Map.groupBy(keys, (each) => each.table)) {
+    const here = [...new Set(items.map(({ key }) => key))];
+    const values = yield* wait(txn.peek(here, table));
+    here.forEach((key, i) => found.set(key, values[i]));
+  }
+  return keys.map(({ key }) => found.get(key));
 }

@@ -163,12 +163,12 @@ export class TemporaryTxn implements SessionTxn {
     };
   }
 
-  prefetch(keys: () => readonly FencedKey[]): MaybePromise<void> {
-    return this.#txn.prefetch(() => keys().filter((key) => !isTemporaryKey(key)));
+  prefetch(keys: () => readonly FencedKey[]): void {
+    this.#txn.prefetch(() => keys().filter((key) => !isTemporaryKey(key)));
   }
 
-  lookAhead(keys: readonly FencedKey[]): MaybePromise<readonly Value[] | undefined> {
-    return keys.some(isTemporaryKey) ? undefined : this.#txn.lookAhead(keys);
+  peek(keys: readonly Key[], table: TableFence): MaybePromise<readonly Value[]> {
+    return isTemporaryTable(table) ? this.getMany(keys, table) : this.#txn.peek(keys, table);
   }
 
   largeValues(references: readonly LargeValue[]): MaybePromise<readonly Uint8Array[]> {
@@ -204,8 +204,7 @@ export class TemporaryTxn implements SessionTxn {
 
   lock(keys: readonly Key[], table: Fence, options: LockOptions): MaybePromise<LockedRow[]> {
     if (!isTemporaryTable(table)) return this.#txn.lock(keys, table, options);
-    const all = [...keys, ...(options.alsoRead ?? [])];
-    return all.map((key) => ({ key, value: this.#store.rows.get(key) }));
+    return keys.map((key) => ({ key, value: this.#store.rows.get(key) }));
   }
 
   lockSkipLocked(

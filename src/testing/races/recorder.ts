@@ -276,9 +276,8 @@ export class RaceRecorder implements TransactionObserver {
       this.#addLock(open, key, after === undefined ? 'update' : 'no key update');
       if (!key.startsWith(codecOf(table).prefix)) return;
       this.#addLock(open, tableLockName(table.id), 'RowExclusiveLock');
-      // Unlike a read, `lookAhead` takes no reservation. It gives up in a very large transaction.
-      const [before] =
-        (await txn.lookAhead([{ key, table: fence }])) ?? (await txn.getMany([key], fence));
+      // Unlike other reads, `peek` takes no reservation.
+      const [before] = await txn.peek([key], fence);
       if (this.#charge(open, (before?.length ?? 0) + (after?.length ?? 0)))
         history.writes.push({ step, at: ++this.#ticks, table, key, before, after });
     };
