@@ -3,6 +3,7 @@
  * ratios of the medians against the benchmark targets. The two sides of each comparison are measured alternately in one
  * run. The exit code is 1 if a data check fails. A missed target is a result and not an error.
  */
+import { LIBRARY_GROUPS } from './libraries/library-targets.ts';
 import fs from 'node:fs';
 import path from 'node:path';
 import { QuorateError } from '../base/errors.ts';
@@ -25,6 +26,7 @@ import { SYSBENCH_GROUP, SYSBENCH_READS_GROUP } from './targets/sysbench-targets
 
 export const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,
+  ...LIBRARY_GROUPS,
   [TPCC_TARGET],
   PGBENCH_GROUP,
   ETCD_GROUP,

@@ -3,7 +3,9 @@
  * test suite, and `npm run bench -- inserts` the CPU time of single-row inserts. Each repetition runs each side in a
  * new process, alternately.
  */
-import { createRequire } from 'node:module';
+import { must } from '../../base/assert.ts';
+import { findPackage, whyNoPackage } from '../packages.ts';
+import { type Cell, type Group } from '../targets/benchmark-target.ts';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { QuorateError } from '../../base/errors.ts';
@@ -45,6 +47,39 @@ const CASES: readonly InsertCase[] = [
   { name: 'identity, two indexes, foreign key', ...INDEXED },
 ];
 
+const PGLITE = '@electric-sql/pglite';
+const RESULT_TABLES = 60;
+/** The steps of a test suite that the published results have, by the names of their targets. */
+const RESULT_STEPS = {
+  start: 'import, start and first query',
+  migration: `migration of ${RESULT_TABLES} tables`,
+  fork: 'fork and one query',
+  insert: 'one insert',
+};
+
+/** Compares one node with PGlite. One new process gives a repetition's samples of all steps. */
+export function embeddedTargets(): Group {
+  const suite: Suite = { migration: 'drizzle', tables: RESULT_TABLES, rows: 10_000 };
+  const stepCell = (name: string, step: string, sides: () => Side[]): Cell => ({
+    name: `${step}, ${name}`,
+    measure: async (runner, { repetition }) => {
+      const [[result] = []] = await runner.once(`suite ${repetition} of ${name}`, () =>
+        alternate<SuiteResult>(sides(), 1, 'probeSuite', [suite]),
+      );
+      return { value: 1000 * must(result?.steps[step]).wallMs };
+    },
+  });
+  return Object.entries(RESULT_STEPS).map(([name, step]) => ({
+    name: `testing-${name}`,
+    title: step,
+    peer: 'PGlite',
+    ours: stepCell('Quorate', step, () => [quorate('Quorate', 1)]),
+    theirs: stepCell('PGlite', step, pglite),
+    unit: 'microseconds',
+    needs: [`npm:${PGLITE}`],
+  }));
+}
+
 export async function runEmbeddedCommand(flags: EmbeddedFlags): Promise<number> {
   const { repeat, tables, rows } = flags;
   const suite: Suite = { migration: styleNamed(flags.migration), tables, rows };
@@ -80,7 +115,7 @@ function styleNamed(name: string): MigrationStyle {
 }
 
 export async function runInsertsCommand({ repeat, count }: InsertsFlags): Promise<number> {
-  const [sides, driverUrl] = [[quorate('Quorate', 3), ...pglite()], findPackage('pg')];
+  const [sides, driverUrl] = [[quorate('Quorate', 3), ...pglite()], findOptional('pg')];
   const rows = [['', 'Quorate', 'PGlite', 'times as fast']];
   for (const each of CASES.filter(({ usesDriver }) => !usesDriver || driverUrl !== undefined)) {
     const args = [each, count, driverUrl];
@@ -119,7 +154,7 @@ function quorate(name: string, nodes: number): Side {
 /** Returns no side if PGlite is not installed. */
 function pglite(): Side[] {
   // PGlite's ES module is next to its CommonJS entry.
-  const url = findPackage('@electric-sql/pglite')?.replace(/\.cjs$/, '.js');
+  const url = findOptional(PGLITE)?.replace(/\.cjs$/, '.js');
   return url === undefined ? [] : [{ name: 'PGlite', url, nodes: undefined }];
 }
 
@@ -127,18 +162,10 @@ function urlOf(file: string): string {
   return pathToFileURL(path.join(packageRoot(), file)).href;
 }
 
-/**
- * Returns the URL of a package's CommonJS entry, searching from the working directory and from this package. Prints a
- * notice if it is not installed.
- */
-function findPackage(name: string): string | undefined {
-  try {
-    const paths = [process.cwd(), packageRoot()];
-    return pathToFileURL(createRequire(import.meta.url).resolve(name, { paths })).href;
-  } catch {
-    console.error(`${name} is not installed; to measure it too, run npm install --no-save ${name}`);
-    return undefined;
-  }
+function findOptional(name: string): string | undefined {
+  const missing = whyNoPackage(name);
+  if (missing !== undefined) console.error(missing);
+  return findPackage(name);
 }
 
 const figureOf = (value: number): string => (value < 10 ? value.toPrecision(2) : value.toFixed(0));

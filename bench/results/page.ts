@@ -45,7 +45,8 @@ export function renderPage(run: TargetsResult): string {
   const updates = updatesOf(run).map(
     (update) => `\n\n† Measured separately on ${update.date.slice(0, 10)}:\n\n${describe(update)}`,
   );
-  const rows = rowsOf(run).map((row) => {
+  const slowestFirst = rowsOf(run).toSorted((a, b) => (speedOf(a) ?? 0) - (speedOf(b) ?? 0));
+  const rows = slowestFirst.map((row) => {
     const { cold } = row.ours ?? {};
     const sides = [row.ours, row.theirs].map((side) => figureOf(row, side, row.run.seconds));
     const first = figureOf(
@@ -53,7 +54,13 @@ export function renderPage(run: TargetsResult): string {
       cold && { ...cold, samples: [cold.value] },
       row.run.coldSeconds ?? 0,
     );
-    return [row.title, row.peer.replace(' ANY 1', ''), first, ...sides, ratioOf(row)];
+    return [
+      row.title,
+      row.peer.replace(' ANY 1', ''),
+      first,
+      ...sides,
+      speedOf(row)?.toFixed(2) ?? '-',
+    ];
   });
   const header = ['workload', 'compared with', `Quorate, first ${coldSeconds} s`, 'Quorate, warm'];
   const problems = problemsOf(run).join('\n');
@@ -66,7 +73,8 @@ ${updates.length > 0 ? 'Unmarked' : 'All'} figures are from one run on ${run.dat
 ${describe(run)}${updates.join('')}
 ${problems && `\n**Parts of this run failed:**\n\n\`\`\`text\n${problems}\n\`\`\`\n`}
 Rates are operations per second, and times are those of one query. A warm figure is the median of ${repeat} windows, with half
-of their range. The ratio is Quorate's warm speed divided by the other side's, so below 1 Quorate is slower. No client
+of their range. The ratio is Quorate's warm speed divided by the other side's, so below 1 Quorate is slower. The
+slowest rows come first. Both sides' sessions have the same isolation level. No client
 retries a failed transaction. If any failed, their share follows the rate of the successful ones.
 
 ${aligned([[...header, 'other', 'ratio'], ...rows])}`;
@@ -131,6 +139,7 @@ function figureOf({ unit }: BenchmarkTargetResult, windows: Windows, seconds: nu
   const { median } = spreadOf(samples);
   if (unit === 'microseconds')
     return withSpread(`${(median / 1000).toFixed(median < 1000 ? 2 : 1)} ms`, samples);
+  if (unit === 'milliseconds') return withSpread(`${median.toFixed(0)} ms`, samples);
   const share = failed === 0 ? '' : `, ${failedShareOf(windows, seconds)} failed`;
   return withSpread(median.toFixed(0), samples) + share;
 }
@@ -142,8 +151,9 @@ function failedShareOf(windows: Windows, seconds: number): string {
   return failed === 0 ? '0' : `${((100 * failed) / all).toFixed(2)} %`;
 }
 
-function ratioOf({ ratio, unit }: BenchmarkTargetResult): string {
-  return typeof ratio === 'number' ? (unit === 'per second' ? ratio : 1 / ratio).toFixed(2) : '-';
+/** Returns Quorate's speed divided by the other side's. */
+function speedOf({ ratio, unit }: BenchmarkTargetResult): number | undefined {
+  return typeof ratio === 'number' ? (unit === 'per second' ? ratio : 1 / ratio) : undefined;
 }
 
 function commitOf({ build: { commit } }: TargetsResult): string {

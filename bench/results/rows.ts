@@ -2,9 +2,13 @@
  * The rows of the published results, and how they are measured. A row is a benchmark target. Each throughput row
  * restarts Quorate's nodes on the loaded data, so it does not depend on the code that earlier rows have warmed up.
  */
+import { parseFlags } from '../../src/app/flags/flag-parser.ts';
+import { speedTargets } from '../backup/speed-targets.ts';
+import { embeddedTargets } from '../embedded/embedded-command.ts';
+import { bulkTargets } from '../replication/bulk-targets.ts';
 import { GROUPS } from '../compare-peers-command.ts';
 import { keyTargets } from '../coord/coord-command.ts';
-import type { ResultsFlags } from '../flags/target-flags.ts';
+import { BACKUP_FLAGS, REPLICATION_FLAGS, type ResultsFlags } from '../flags/target-flags.ts';
 import { PLAN_GROUP } from '../plans/plan-targets.ts';
 import type { Cell, Group } from '../targets/benchmark-target.ts';
 
@@ -21,11 +25,24 @@ export const ROWS: readonly Row[] = [
   ['shop-counted-page-c15', 'Shop: sorted page with `OFFSET` and a count', 1],
   ['shop-upsert-c15', 'Shop: upsert with two foreign keys', 3],
   ['shop-order-c15', 'Shop: order of three products', 6],
+  ['libraries-call-follower', 'BullMQ: the call for a job, through a follower', 3],
+  ['libraries-call-leader', 'BullMQ: the call for a job, at the leader', 3],
+  ['libraries-bullmq', 'BullMQ: jobs of one queue', 4],
+  ['libraries-pg-boss', 'pg-boss: jobs of one queue', 3],
+  ['libraries-sequelize', 'Sequelize: a transaction and a page', 3],
+  ['libraries-drizzle', 'Drizzle: a transaction and a page', 3],
   ['tpcc', 'TPC-C', 6],
   ['pgbench-S-c16', 'Point reads (`pgbench -S`)', 1],
+  ['pgbench-S-extended-c16', 'Point reads with unnamed statements', 1],
+  ['pgbench-S-simple-c16', 'Point reads in the simple protocol', 1],
   ['pgbench-N-c16', 'Small transactions (`pgbench -N`)', 3],
+  ['pgbench-N-pipelined-c16', 'Small transactions, each in one pipeline', 2],
+  ['pgbench-N-serializable-c16', 'Small transactions at `SERIALIZABLE`', 2],
   ['tpcb-rc-c16', 'Transactions with hot rows (pgbench TPC-B)', 3],
+  ['tpcb-c16', 'Transactions with hot rows at `SERIALIZABLE`', 2],
+  ['sysbench-uniform', 'sysbench `oltp_read_write` with uniform keys', 4],
   ['sysbench-16', 'sysbench `oltp_read_write`', 3],
+  ['sysbench-read-only', 'sysbench `oltp_read_only`', 2],
   ['sysbench-points', 'sysbench `select_random_points`', 1],
   ['sysbench-ranges', 'sysbench `select_random_ranges`', 1],
   ['six-nodes', 'Transfers across 12 ranges, on six nodes', 3],
@@ -38,6 +55,23 @@ export const ROWS: readonly Row[] = [
   ['data-shapes-counter', 'Update of a counter beside a value of 3 MB'],
   ['data-shapes-next-task', 'First tasks of a queue, among 100,000 deleted ones'],
   ['data-shapes-latest', 'The latest 4,000 rows of a table with random keys'],
+  ['routines-loop', 'A PL/pgSQL loop of a million steps'],
+  ['routines-stamp', 'A `BEFORE` trigger that sets a column, on one row'],
+  ['routines-stamps', 'A `BEFORE` trigger that sets a column, on 10,000 rows'],
+  ['routines-note', 'An `AFTER` trigger that inserts, on one row'],
+  ['routines-notes', 'An `AFTER` trigger that inserts, on 1,000 rows'],
+  ['loading-copy', '`COPY` of a million rows'],
+  ['loading-index', '`CREATE INDEX` on a million rows'],
+  ['loading-import', '`quorate import` of 200,000 rows'],
+  ['migration-step', 'Creating, inspecting and dropping one of 1,000 tables'],
+  ['migration-block', 'A migration in one transaction, among 1,000 tables'],
+  ['full', 'A full backup of a million rows'],
+  ['restore', 'The restore of a million rows'],
+  ['drain-small', "Rows of small transactions through a slot's backlog"],
+  ['testing-start', '`quorate/testing`: start and first query'],
+  ['testing-migration', '`quorate/testing`: migration of 60 tables'],
+  ['testing-fork', '`quorate/testing`: fork and one query'],
+  ['testing-insert', '`quorate/testing`: one insert'],
   ['plans-mean', '100 application statements on one node: geometric mean'],
   ['plans-worst', '100 application statements on one node: the worst'],
 ];
@@ -48,23 +82,35 @@ const PEER_WARM_UP_SECONDS = 2;
 const LATER_WARM_UP_SECONDS = 0.5;
 
 export function resultGroups(flags: ResultsFlags): Group[] {
-  return [...GROUPS, PLAN_GROUP, keyTargets(flags)].map((group) => {
-    let phases = 0;
-    return ROWS.flatMap(([name, title, warmUps]) => {
-      const target = group.find((each) => each.name === name);
-      if (target === undefined) return [];
-      const phase = phases++;
-      const measured = (cell: Cell, isPeer: boolean): Cell => {
-        const inPhase = { ...cell, phase };
-        if (warmUps === undefined) return inPhase;
-        return isPeer ? asPeer(inPhase) : fromStart(inPhase, flags.cold, warmUps * flags.warmup);
-      };
-      const ours = measured(target.ours, false);
-      const theirs = measured(target.theirs, target.theirs.variant === undefined);
-      // The peer comes first, so that it loads its data before any window of Quorate.
-      return [{ ...target, title, ours, theirs, isPeerFirst: true }];
-    });
+  const backups = speedTargets({
+    ...parseFlags('bench backup', BACKUP_FLAGS, []),
+    ...flags,
+    scale: 10,
   });
+  const slots = bulkTargets({
+    ...parseFlags('bench replication', REPLICATION_FLAGS, []),
+    ...flags,
+    rows: 200_000,
+  });
+  return [...GROUPS, PLAN_GROUP, keyTargets(flags), backups, slots, embeddedTargets()].map(
+    (group) => {
+      let phases = 0;
+      return ROWS.flatMap(([name, title, warmUps]) => {
+        const target = group.find((each) => each.name === name);
+        if (target === undefined) return [];
+        const phase = phases++;
+        const measured = (cell: Cell, isPeer: boolean): Cell => {
+          const inPhase = { ...cell, phase };
+          if (warmUps === undefined) return inPhase;
+          return isPeer ? asPeer(inPhase) : fromStart(inPhase, flags.cold, warmUps * flags.warmup);
+        };
+        const ours = measured(target.ours, false);
+        const theirs = measured(target.theirs, target.theirs.variant === undefined);
+        // The peer comes first, so that it loads its data before any window of Quorate.
+        return [{ ...target, title, ours, theirs, isPeerFirst: true }];
+      });
+    },
+  );
 }
 
 function asPeer(cell: Cell): Cell {

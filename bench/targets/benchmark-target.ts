@@ -68,7 +68,7 @@ export interface BenchmarkTarget {
   /** Limits for the ratio of the medians. Undefined if the ratio is only reported. */
   readonly limits?: Limits | undefined;
   readonly unit: 'per second' | 'microseconds' | 'milliseconds' | 'MiB' | 'events';
-  /** The programs that must be installed. */
+  /** The programs that must be installed. The names of npm packages begin with `npm:`. */
   readonly needs?: readonly string[];
 }
 

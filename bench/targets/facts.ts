@@ -24,6 +24,11 @@ export function copyFacts(session: Session, table: string, million = 0): Promise
   return copyRows(session, table, numbered(million * FACTS + 1, FACTS, factRow));
 }
 
+export function factsAsCsv(count: number): string {
+  const rows = Array.from({ length: count }, (_, i) => factRow(i + 1).replaceAll('\t', ','));
+  return `id,category,item,amount,price,note\n${rows.join('\n')}\n`;
+}
+
 /** The amounts of a million rows are distinct, because the multiplier is coprime to the modulus. */
 function factRow(id: number): string {
   const amount = (id * 7919) % 1_000_003;

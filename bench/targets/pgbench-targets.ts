@@ -1,13 +1,18 @@
 /**
- * Runs pgbench's built-in scripts on Quorate and on three PostgreSQL configurations: two standbys at SERIALIZABLE, two
- * standbys at READ COMMITTED, and a single server. READ COMMITTED, PostgreSQL's default, is the baseline for reads and
- * for one additional TPC-B comparison. All other writes run at SERIALIZABLE, which matches Quorate's isolation.
+ * Runs pgbench's scripts on Quorate and on three PostgreSQL configurations: two standbys at READ COMMITTED, two standbys at
+ * SERIALIZABLE, and a single server at SERIALIZABLE. Quorate's sessions ask for the same level as PostgreSQL's.
  * PostgreSQL always has `enable_seqscan = off`, which gives it its best plan.
  */
 import { observed, totalCounters } from '../driver/observe.ts';
 import { failedChecks } from '../driver/queries.ts';
 import type { Target } from '../driver/target.ts';
-import { PGBENCH_INVARIANTS, PREPARED, loadPgbench, runPgbench } from '../peers/pgbench.ts';
+import {
+  PGBENCH_INVARIANTS,
+  PREPARED,
+  loadPgbench,
+  runPgbench,
+  scriptFiles,
+} from '../peers/pgbench.ts';
 import { NO_SEQSCAN, SERIALIZABLE } from '../peers/postgres.ts';
 import type { Data, Runner } from '../runner.ts';
 import type { BenchmarkTarget, Cell, Group, Limits } from './benchmark-target.ts';
@@ -19,9 +24,21 @@ const SCALE = 10;
 const SATURATING_CLIENTS = 32;
 const OVERLOAD_CLIENTS = 10 * SATURATING_CLIENTS;
 
+const PIPELINED = `\\set aid random(1, 100000 * :scale)
+  \\set delta random(-5000, 5000)
+  \\startpipeline
+  BEGIN;
+  UPDATE pgbench_accounts SET abalance = abalance + :delta WHERE aid = :aid;
+  SELECT abalance FROM pgbench_accounts WHERE aid = :aid;
+  INSERT INTO pgbench_history (aid, delta, mtime) VALUES (:aid, :delta, CURRENT_TIMESTAMP);
+  END;
+  \\endpipeline`;
+
 const SCRIPTS = {
   S: { title: 'pgbench -S prepared', args: ['-S', ...PREPARED] },
   'S-simple': { title: 'pgbench -S simple', args: ['-S', '-M', 'simple'] },
+  'S-extended': { title: 'pgbench -S extended', args: ['-S', '-M', 'extended'] },
+  'N-pipelined': { title: 'pgbench -N in one pipeline', args: PREPARED, text: PIPELINED },
   N: { title: 'pgbench -N prepared', args: ['-N', ...PREPARED] },
   tpcb: { title: 'pgbench TPC-B prepared', args: PREPARED },
 };
@@ -48,13 +65,23 @@ async function loaded(runner: Runner, side: Peer | 'quorate'): Promise<Target> {
   return runner.load(await runner.postgres(settings, { standbys }), TABLES);
 }
 
-function cellOf(script: Script, clients: number, side: Peer | 'quorate' = 'quorate'): Cell {
-  const load = { script: SCRIPTS[script].args, scale: SCALE, clients };
+function cellOf(
+  name: Script,
+  clients: number,
+  side: Peer | 'quorate' = 'quorate',
+  isSerializable = false,
+): Cell {
+  const script = SCRIPTS[name];
   const measure: Cell['measure'] = async (runner, run) => {
     const { endpoints } = await loaded(runner, side);
-    return toolSample(run, (seconds) => runPgbench(endpoints, { ...load, seconds }));
+    const nodes = isSerializable
+      ? endpoints.map((each) => ({ ...each, options: SERIALIZABLE }))
+      : endpoints;
+    const files = 'text' in script ? scriptFiles(runner.directory(), [script.text]) : [];
+    const load = { script: [...script.args, ...files], scale: SCALE, clients };
+    return toolSample(run, (seconds) => runPgbench(nodes, { ...load, seconds }));
   };
-  return { name: `${script} c${clients}, ${side}`, measure };
+  return { name: `${name} c${clients}, ${side}${isSerializable ? ', serializable' : ''}`, measure };
 }
 
 function against(
@@ -68,7 +95,7 @@ function against(
     name,
     title: `${SCRIPTS[script].title}, c${clients}`,
     peer: PEERS[peer],
-    ours: cellOf(script, clients),
+    ours: cellOf(script, clients, 'quorate', peer !== 'read committed'),
     theirs: cellOf(script, clients, peer),
     limits,
     unit: 'per second',
@@ -101,8 +128,11 @@ export const PGBENCH_GROUP: Group = [
   against('read committed', 'pgbench-S-c16', 'S', 16, { bar: 0.6, aim: 1 }),
   against('read committed', 'pgbench-S-c64', 'S', 64, { bar: 0.6, aim: 1 }),
   against('read committed', 'pgbench-S-simple-c16', 'S-simple', 16, { bar: 0.6, aim: 1 }),
-  against('serializable', 'pgbench-N-c16', 'N', 16, { bar: 0.7, aim: 1.1 }),
-  against('serializable', 'pgbench-N-c64', 'N', 64, { bar: 0.7, aim: 1.1 }),
+  against('read committed', 'pgbench-S-extended-c16', 'S-extended', 16, { bar: 0.6, aim: 1 }),
+  against('read committed', 'pgbench-N-c16', 'N', 16, { bar: 0.7, aim: 1.1 }),
+  against('read committed', 'pgbench-N-c64', 'N', 64, { bar: 0.7, aim: 1.1 }),
+  against('read committed', 'pgbench-N-pipelined-c16', 'N-pipelined', 16, { bar: 0.7, aim: 1.1 }),
+  against('serializable', 'pgbench-N-serializable-c16', 'N', 16, { bar: 0.7, aim: 1.1 }),
   against('serializable', 'tpcb-c16', 'tpcb', 16, { bar: 1.5, aim: 2.5 }),
   against('serializable', 'tpcb-c64', 'tpcb', 64, { bar: 3, aim: 5 }),
   against('read committed', 'tpcb-rc-c16', 'tpcb', 16, { bar: 0.8, aim: 1.2 }),

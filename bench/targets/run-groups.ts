@@ -5,6 +5,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
+import { whyNoPackage } from '../packages.ts';
 import { whyNoMinio } from '../peers/minio.ts';
 import { whyNoPostgres } from '../peers/postgres.ts';
 import { whyNotInstalled } from '../peers/programs.ts';
@@ -82,6 +83,7 @@ export function phasesOf(group: Group): Cell[][] {
 function whyMissing({ needs = [] }: BenchmarkTarget): string | undefined {
   const reasons = needs.map((program) => {
     if (program === 'postgres') return whyNoPostgres();
+    if (program.startsWith('npm:')) return whyNoPackage(program.slice('npm:'.length));
     return program === 'minio' ? whyNoMinio() : whyNotInstalled(program);
   });
   return reasons.find((reason) => reason !== undefined);

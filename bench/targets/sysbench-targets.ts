@@ -48,11 +48,12 @@ async function runSysbench(
   nodes: readonly Endpoint[],
   threads: number,
   seconds: number,
+  options: readonly string[],
 ) {
   const outputs = await onEachNode(nodes, threads, (node, count, first) => {
     // The default seed is the current second, so the processes would all run the same transactions and conflict.
     const seed = `--rand-seed=${randomInt(1, 2 ** 31)}`;
-    const args = [`--threads=${count}`, `--time=${seconds}`, seed, 'run'];
+    const args = [`--threads=${count}`, `--time=${seconds}`, seed, ...options, 'run'];
     return sysbench(scriptOfProcess(runner, script, first, threads), node, args);
   });
   return sumOutcomes(outputs.map(parseSysbench));
@@ -78,22 +79,32 @@ const TABLES: Data = {
   load: (_, on) => sysbench(READ_WRITE, endpointOf(on), ['prepare']),
 };
 
-function targetOf(name: string, script: string, threads: number, limits: Limits): BenchmarkTarget {
-  const title = `sysbench ${script}, ${threads} threads`;
+function targetOf(
+  name: string,
+  script: string,
+  threads: number,
+  limits: Limits,
+  ...options: string[]
+): BenchmarkTarget {
+  const title = `sysbench ${[script, ...options].join(' ')}, ${threads} threads`;
   return againstPostgres(
     { name, title, limits, unit: 'per second', needs: ['sysbench'] },
     async (runner, system, run) => {
       const { endpoints } = await runner.load(await serverOf(runner, system), TABLES);
-      return toolSample(run, (seconds) => runSysbench(runner, script, endpoints, threads, seconds));
+      return toolSample(run, (seconds) =>
+        runSysbench(runner, script, endpoints, threads, seconds, options),
+      );
     },
   );
 }
 
 /**
- * Most of these transactions read rows that concurrent ones change. READ COMMITTED ignores that, while in Quorate they
- * wait for each other or fail. So the limits ask for about the rate of one client, at any number of threads.
+ * With the default keys, most of these transactions read rows that concurrent ones change. READ COMMITTED ignores that,
+ * while in Quorate they wait for each other or fail. So the limits ask for about the rate of one client, at any number
+ * of threads.
  */
 export const SYSBENCH_GROUP: Group = [
+  targetOf('sysbench-uniform', READ_WRITE, 16, { bar: 0.6 }, '--rand-type=uniform'),
   targetOf('sysbench-16', READ_WRITE, 16, { bar: 0.2, aim: 0.5 }),
   targetOf('sysbench-64', READ_WRITE, 64, { bar: 0.2, aim: 0.5 }),
 ];
