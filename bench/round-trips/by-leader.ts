@@ -102,6 +102,7 @@ export async function measureRoundTrips(
   oneWayMs: number,
 ): Promise<Costs> {
   const simulated = await SimulatedCluster.start(1, REPLICAS);
+  simulated.stopPlacement();
   const { cluster } = simulated;
   const { world } = cluster;
   const admin = await world.settle(SimClient.connect(world, cluster, 1));

@@ -19,6 +19,8 @@ const MOVED_SHARE = 0.5;
 export interface GatewayMovePorts {
   readonly env: Pick<Env, 'clock'>;
   readonly self: NodeId;
+  /** A node that is stopping neither offers nor accepts work. */
+  readonly signal: AbortSignal;
   readonly transport: Pick<Transport, 'ask' | 'register'>;
   /** Returns whether the node could lead the range now, and would do so as well as this one, except for CPU time. */
   readonly mayLead: (group: RaftGroup, node: NodeId, counts: RequestCounts) => boolean;
@@ -40,7 +42,8 @@ export class GatewayMoves {
 
   /** `led` are the awake ranges that this node leads. */
   poll(led: readonly RaftGroup[], nowMs: number): void {
-    const { env, self, transport, mayLead, transfer } = this.#ports;
+    const { env, self, transport, mayLead, transfer, signal } = this.#ports;
+    if (signal.aborted) return;
     const cpuMs = env.clock.cpuMs?.() ?? 0;
     this.#busyShare = (cpuMs - this.#sampled.cpuMs) / (nowMs - this.#sampled.ms);
     this.#sampled = { ms: nowMs, cpuMs };
@@ -66,6 +69,7 @@ export class GatewayMoves {
   }
 
   #accepts(share: number): boolean {
+    if (this.#ports.signal.aborted) return false;
     const [current, last] = this.#promised;
     if (this.#busyShare + current + last + share > BUSY_SHARE_MAX) return false;
     this.#promised[0] += share;

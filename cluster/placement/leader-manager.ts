@@ -30,6 +30,7 @@ export interface LeaderManagerPorts {
   readonly env: Env;
   readonly self: NodeId;
   readonly store: Store;
+  readonly signal: AbortSignal;
   readonly transport: Pick<Transport, 'ask' | 'register'>;
   readonly localityOf: (node: NodeId) => string | undefined;
   /**

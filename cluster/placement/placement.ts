@@ -87,6 +87,7 @@ export class Placement implements ClusterAdmin {
     const hasSpareNodes = ({ state }: RaftGroup): boolean =>
       knowledge.memberIds().length > state.descriptor.replicas.length;
     this.leaders = new LeaderManager({
+      signal,
       ...ports,
       hasSpareNodes,
       reportsPartners,

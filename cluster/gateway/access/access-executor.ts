@@ -95,12 +95,12 @@ export class AccessExecutor {
       expectsEarlySuccess: openingRounds.early.admits(clock),
       expectsOpenRanges: isOnlyRange && openingRounds.areRangesLeftOpen,
     };
-    const { snapshot, waitsFor } = this.plan(access, first?.rangeId);
+    const { snapshot, waitsFor, closesRange } = this.plan(access, first?.rangeId);
     if (snapshot === 'own clock') return local;
     if (snapshot === 'opening round')
       return must(this.rounds).open(waitsFor === 'closing' ? rangeId : undefined);
     if (snapshot === undefined || snapshot === 'clock round') return undefined;
-    return this.#send(must(request), snapshot, waitsFor === 'closing' ? rangeId : undefined);
+    return this.#send(must(request), snapshot, closesRange ? rangeId : undefined);
   }
 
   /** Returns the present, by a clock round: the snapshot of a plan that has no other, or the target of a move. */

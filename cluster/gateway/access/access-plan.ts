@@ -114,6 +114,8 @@ export interface AccessPlan {
   readonly readsAt: 'leader' | 'replica' | undefined;
   /** `closing` is the leader's reply to an opening round. */
   readonly waitsFor: 'locks' | 'closing' | undefined;
+  /** The round beside a lock request also closes the local replica of its range. */
+  readonly closesRange: boolean;
   /** The forecasts that must count this transaction, so that they can change. */
   readonly trains: 'leaders' | 'leaders and early' | 'first lock' | undefined;
   /** Shown in a trace. */
@@ -122,9 +124,9 @@ export interface AccessPlan {
 
 function plan(
   reason: string,
-  { snapshot, readsAt, waitsFor, trains }: Partial<AccessPlan>,
+  { snapshot, readsAt, waitsFor, closesRange = false, trains }: Partial<AccessPlan>,
 ): AccessPlan {
-  return { snapshot, readsAt, waitsFor, trains, reason };
+  return { snapshot, readsAt, waitsFor, closesRange, trains, reason };
 }
 
 const BY_CLOCK = { snapshot: 'clock round' } as const;
@@ -168,7 +170,7 @@ export const PLANS = {
   lockBesideClosing: plan('further reads are expected', {
     ...LOCKING,
     snapshot: 'both',
-    waitsFor: 'closing',
+    closesRange: true,
     trains: 'leaders',
   }),
   earlyLock: plan('the leader and this node are no majority', {

@@ -13,7 +13,7 @@
  * A also restores its entry without being asked (advisory-lock-restorer.ts), because B may be queued behind a third
  * session and never reach step 1. Restoring bypasses the queue, so it is not a wait (ADVISORY-3).
  *
- * A lock that its node has kept is taken again without either step (kept-locks.ts). Its owner has no entry in the lock
+ * A lock that its node has kept is taken again without either step (ADVISORY-6). Its owner has no entry in the lock
  * table, as if that had been lost, until another session wants the lock.
  *
  * An owner may not know that it has lost the lock, so its commits verify the claim (advisory-lock-holder.ts).

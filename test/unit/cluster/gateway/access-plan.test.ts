@@ -81,7 +81,7 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [first('read', ALONE, { replica: 'none' }), 'onlyRead', 'request/leader/'],
   [first('read', FAR), 'earlyRead', 'both/leader/'],
   [first('lock', ONE), 'lockAsGather', 'request/leader/locks'],
-  [first('lock', ONE, { expectsReadsAfterLock: true }), 'lockBesideClosing', 'both/leader/closing'],
+  [first('lock', ONE, { expectsReadsAfterLock: true }), 'lockBesideClosing', 'both/leader/locks'],
   [{ kind: 'lone lock', isClosed: true }, 'skippedWait', '//'],
   [{ kind: 'lone lock', isClosed: false }, 'lockForValues', '/leader/locks'],
   [first('lock', ALONE), 'onlyLock', 'request/leader/locks'],
