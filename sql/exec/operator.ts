@@ -71,6 +71,8 @@ export interface ExecPorts extends MemoryPorts {
   readonly scratch?: ScratchFiles | undefined;
   /** Gives the event loop a chance to run. Returns a promise if the caller has to wait. */
   pause(): MaybePromise<void>;
+  /** Called when work has turned out to be long. Throws if its inputs are outdated. Speculative work lacks it. */
+  readonly confirmInputs?: (() => MaybePromise<void>) | undefined;
   /** The session's time slice. If undefined, only the row count determines when to yield. */
   readonly slice?: Pick<TimeSlice, 'spentMs'> | undefined;
   /** Counts the table rows that the statement reads. Undefined if no statistics are collected for it. */
@@ -143,6 +145,7 @@ export class Yielder {
   *yieldNow(): Steps<void> {
     const ports = this.#ports;
     this.#rows = 0;
+    yield* wait(ports.confirmInputs?.());
     yield* wait(ports.pause());
     yield* wait(ports.scratch?.whenWritten());
     ports.signal.throwIfAborted();

@@ -6,6 +6,8 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import { type Client, Setting } from './setting.ts';
 
 const RTT_MS = 20;
+/** Takes 15 round trips. After a sleep, a statement would take no kept lock. */
+const SLOW = "FOR i IN 1..15 LOOP PERFORM nextval('s'); END LOOP";
 let at: Setting;
 let [keeper, neighbor, remote, atLeader] = [] as unknown as [Client, Client, Client, Client];
 let name = 0;
@@ -13,8 +15,8 @@ let name = 0;
 const run = (client: Client, text: string): Promise<string> => at.world.settle(client.run(text));
 const holding = (seconds: number): string =>
   `SELECT pg_advisory_xact_lock(${name}), pg_sleep(${seconds})`;
-const tryLock = (client: Client, scope = 'xact_'): Promise<string> =>
-  run(client, `SELECT pg_try_advisory_${scope}lock(${name})`);
+const tryLock = (client: Client, scope = 'xact_', call = `(${name})`): Promise<string> =>
+  run(client, `SELECT pg_try_advisory_${scope}lock${call}`);
 
 /** Makes the keeper's node keep a new lock. */
 async function keepNew(): Promise<void> {
@@ -36,6 +38,7 @@ beforeAll(async () => {
   [keeper, neighbor] = [await connect(at.others[0], 10), await connect(at.others[0], 11)];
   [remote, atLeader] = [await connect(at.others[1], 12), await connect(at.leader, 13)];
   await run(atLeader, 'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)');
+  await run(atLeader, 'CREATE SEQUENCE s');
   for (const client of [keeper, remote, atLeader]) await tryLock(client);
   await at.world.run(5000);
   const delays = { delayMinMs: RTT_MS / 2, delayMaxMs: RTT_MS / 2 };
@@ -96,11 +99,30 @@ it.each(['its first holder', 'a later holder'])(
 it('shows its holder what the previous one on the same node has committed after the snapshot', async () => {
   const lock = `PERFORM pg_advisory_xact_lock(${++name})`;
   const reading =
-    keeper.run(`DO $$ BEGIN PERFORM FROM t WHERE id = 2; PERFORM pg_sleep(0.3); ${lock};
+    keeper.run(`DO $$ BEGIN PERFORM FROM t WHERE id = 2; ${SLOW}; ${lock};
     IF (SELECT n FROM t WHERE id = 1) = 0 THEN RAISE 'stale'; END IF; END $$`);
   await at.world.run(2 * RTT_MS);
   await run(neighbor, `DO $$ BEGIN ${lock}; UPDATE t SET n = 1 WHERE id = 1; END $$`);
   expect(await at.world.settle(reading)).toBe('DO');
+});
+
+it('shows its holder all commits that came during its sleep', async () => {
+  await keepNew();
+  const reading = keeper.run(`DO $$ BEGIN PERFORM FROM t WHERE id = 2; PERFORM pg_sleep(0.3);
+    PERFORM pg_advisory_xact_lock(${name}); IF (SELECT n FROM t WHERE id = 1) <> 2 THEN RAISE 'stale'; END IF; END $$`);
+  await at.world.run(2 * RTT_MS);
+  await run(atLeader, 'UPDATE t SET n = 2 WHERE id = 1');
+  expect(await at.world.settle(reading)).toBe('DO');
+});
+
+it('does not let a shared lock pass an exclusive waiter', async () => {
+  await tryLock(keeper, 'xact_', `_shared(${++name})`);
+  await run(atLeader, `SELECT pg_advisory_lock_shared(${name})`);
+  const waiting = remote.run(holding(0));
+  await at.world.run(5 * RTT_MS);
+  expect(await tryLock(keeper, 'xact_', `_shared(${name})`)).toBe('SELECT 1 f');
+  await run(atLeader, 'SELECT pg_advisory_unlock_all()');
+  await at.world.settle(waiting);
 });
 
 it('is no result of a node that has lost its majority', async () => {

@@ -20,7 +20,9 @@ const ALWAYS = { contentionOff: ['lock-history'] } as const;
 const SCHEMA = `CREATE TABLE config (id int PRIMARY KEY); INSERT INTO config VALUES (1);
   CREATE TABLE mutex (id int PRIMARY KEY, n int DEFAULT 0); INSERT INTO mutex VALUES (1), (2), (3);
   CREATE TABLE log (id serial PRIMARY KEY, guard text, at timestamptz DEFAULT clock_timestamp());
-  CREATE SEQUENCE counter`;
+  CREATE SEQUENCE counter;
+  CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (7);
+  CREATE TABLE child (id int REFERENCES parent INITIALLY DEFERRED)`;
 
 async function start(settings: Partial<NodeSettings>, setUp: readonly string[], seed = 1) {
   const at = await Setting.start(seed, { autovacuum: false, ...settings });
@@ -110,12 +112,25 @@ describe('a lone statement whose row is locked', () => {
       block(`BEGIN ${LOCK}; RAISE 'x'; EXCEPTION WHEN OTHERS THEN END; RAISE 'saw %', v`),
       'saw 7',
     ],
+    ['checks a deferred constraint', block(`${LOCK}; INSERT INTO child VALUES (v)`), 'done'],
+    ['sleeps', block(`${LOCK}; IF v = 0 THEN PERFORM pg_sleep(1e6); END IF`), 'done'],
+    ['loops', block(`${LOCK}; WHILE v = 0 LOOP END LOOP`), 'done'],
+    [
+      'runs a long query',
+      block(`${LOCK}; PERFORM count(*) FROM (SELECT generate_series(1, (7 - v) * 1e15::bigint)) g`),
+      'done',
+    ],
     ['rolls back', block(`${LOCK}; ROLLBACK; RAISE 'saw %', v`), 'saw 7'],
     ['commits', block(`${LOCK}; COMMIT; RAISE 'saw %', v`), 'saw 7'],
     ['prepares a statement', block(`${LOCK}; PREPARE p AS SELECT 1; DEALLOCATE p`), 'done'],
     ['returns rows', 'SELECT n FROM mutex WHERE id = (SELECT id FROM config) FOR UPDATE', 'done 7'],
   ])('waits before it %s', async (_, text, result) => {
     expect(await beside(text)).toEqual(['', result]);
+  });
+
+  it('does not repeat a notice that it has sent before', async () => {
+    const text = block(`RAISE NOTICE '%', nextval('counter'); ${LOCK}`);
+    expect((await beside(text)).filter(Boolean).join()).toBe('2,done');
   });
 
   it.each([
@@ -170,8 +185,8 @@ it('a lock that was taken and released before the request arrived orders the clo
     await run(caller, block(append('warm', id)));
     await run(admin, 'DELETE FROM log');
     await at.world.run(5 * RTT_MS);
-    const calling = caller.run(block(`PERFORM pg_sleep(0.05); ${append('second', id + 1)}`));
-    await at.world.run(2 * RTT_MS);
+    const calling = caller.run(block(`PERFORM nextval('counter'); ${append('second', id + 1)}`));
+    await at.world.run(1.75 * RTT_MS);
     at.cluster.net.hold(nodeId(at.others[0]), nodeId(at.leader));
     await at.world.run(3 * RTT_MS);
     await run(admin, block(append('first', id + 2)));

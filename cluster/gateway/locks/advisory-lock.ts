@@ -365,6 +365,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   get #isWorthKeeping(): boolean {
     const { shortcuts, version } = this.#services;
     if (!shortcuts['kept-locks'] || version.current < SAFE_DEFAULTS_VERSION) return false;
+    // A shared lock that is taken again would pass an exclusive waiter.
+    if (this.#owned !== 'update') return false;
     const isOnlyAnnounced = this.#announced.size === 1 && this.#recorded.size === 0;
     return isOnlyAnnounced && !this.#announcer.kept.isContended(this.#name);
   }

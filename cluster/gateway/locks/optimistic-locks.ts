@@ -307,6 +307,7 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
       this.#noteFailure(must(tables.get(failedKey)).table.tableId);
       throw this.#txn.footprint.reads.conflictAt(failedKey);
     }
+    this.skippedAt = undefined;
     if (left.length > 0) {
       reached('lock: an optimistic lock was not available');
       const keys = left.map(({ key }) => key);

@@ -3,8 +3,10 @@
  * will be verified later: its row locks (TXN-64), its sequence numbers (READ-3), and the versions of its routines.
  *
  * Anything that a retry could not take back must come after `confirmSkippedWaits`: an error, a notice, a lasting effect,
- * or the rows of a suspended portal.
+ * or the rows of a suspended portal. So must a sleep or a long computation, which might never end on an outdated value.
+ * From then on, the statement is not lone, and waits like any other.
  */
+import { isAbort } from '../../../base/kv/kv-errors.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { type Steps, run, wait } from '../../../base/steps.ts';
@@ -19,7 +21,8 @@ type Block = FencedBlock & { readonly txn: Pick<SessionTxn, 'hasSkippedWait' | '
 
 interface Ports extends FencePorts {
   readonly block: Block | undefined;
-  readonly statement: { readonly isLone: boolean } | undefined;
+  readonly signal: AbortSignal;
+  readonly statement: { isLone: boolean } | undefined;
   readonly sequences: { readonly unconfirmed: UnconfirmedNumbers };
 }
 
@@ -29,8 +32,24 @@ export function confirmSkippedWaits(ctx: Ports): MaybePromise<void> {
   return statement?.isLone === true && block !== undefined ? run(confirm(ctx, block)) : undefined;
 }
 
+/** Returns a conflict instead of an error that a skipped wait may have caused. */
+export function* errorOrConflict(ctx: Ports, error: unknown): Steps<unknown> {
+  try {
+    if (!ctx.signal.aborted && !isAbort(error)) yield* wait(confirmSkippedWaits(ctx));
+    return error;
+  } catch (conflict) {
+    return conflict;
+  }
+}
+
+/** Called when nothing is left to confirm, or the commit is about to do that. */
+export function endSkipping({ statement }: Pick<Ports, 'statement'>): void {
+  if (statement !== undefined) statement.isLone = false;
+}
+
 function* confirm(ctx: Ports, block: Block): Steps<void> {
   if (block.txn.hasSkippedWait) yield* wait(block.txn.confirmLocks());
   yield* ctx.sequences.unconfirmed.confirm();
   yield* checkBegunRoutines(ctx, block);
+  endSkipping(ctx);
 }

@@ -2,6 +2,7 @@
  * What SQL functions can ask of the session: clocks, names, settings and sequences. A context is created or reset at
  * the start of each statement. Anything expensive is looked up on first use.
  */
+import { confirmSkippedWaits } from '../conflicts/skipped-waits.ts';
 import { untilAborted } from '../../../base/cancellation.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -568,6 +569,8 @@ export class SessionEvalContext implements EvalContext {
     const delayMs = Math.min(Math.max(seconds * 1000, 0), SLEEP_MAX_MS);
     this.#hasSlept = recorder.isReplaying;
     if (this.#hasSlept) return;
+    yield* wait(confirmSkippedWaits(this.#ctx));
+    signal.throwIfAborted();
     const slept = new Promise<void>((resolve, reject) => {
       const onAbort = (): void => {
         timer.cancel();

@@ -16,6 +16,7 @@ import type { Execution, HistoricalSource } from '../../plan/execution.ts';
 export type ExecutionContext = CatalogContext &
   YieldContext &
   SessionWith<
+    | 'confirmInputs'
     | 'kvOfPlans'
     | 'openSystemRows'
     | 'presentBlock'
@@ -47,6 +48,7 @@ export function executionOf(
     scratch: ctx.scratch,
     memory: undefined,
     pause: ctx.pause,
+    confirmInputs: ctx.confirmInputs,
     slice: ctx.slice,
     tally: ctx.tally,
     parameters,

@@ -203,6 +203,7 @@ export interface SessionContext {
   readonly related: RelatedTables;
   /** Yields to the event loop. Also aborts the statement if the heap is nearly full, regardless of memory budgets. */
   readonly pause: () => Promise<void>;
+  readonly confirmInputs: Execution['confirmInputs'];
   readonly slice: TimeSlice;
   readonly offloader: Offloader | undefined;
   /** The node's spill files. */
@@ -291,6 +292,7 @@ type Stateless =
   | 'openSystemRows'
   | 'related'
   | 'pause'
+  | 'confirmInputs'
   | 'pauseIfDue'
   | 'offloader';
 

@@ -2,6 +2,8 @@
  * Builds the parts of a session, and implements `SessionContext` with them. Only the owner of a session has this class.
  * All other code has the interface, through which no field can be assigned.
  */
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { confirmSkippedWaits } from '../conflicts/skipped-waits.ts';
 import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { Cancellation, cancellationOf, untilAborted } from '../../../base/cancellation.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
@@ -64,7 +66,7 @@ import type {
 } from './session-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
-import type { Steps, WaitTime } from '../../../base/steps.ts';
+import { type Steps, type WaitTime, wait } from '../../../base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';
@@ -178,6 +180,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       this.shared.runQueue.nextTurn(this.hasPriority ? 'superuser' : 'statement')
     );
   };
+  readonly confirmInputs = (): MaybePromise<void> =>
+    this.block?.txn.hasSkippedWait === true ? confirmSkippedWaits(this) : undefined;
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;
   scratch: ScratchFiles | undefined;
@@ -442,6 +446,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   *inBlock<T>(block: TransactionBlock, steps: Steps<T>): Steps<T> {
+    yield* wait(confirmSkippedWaits(this));
     const own = this.block;
     this.block = block;
     try {

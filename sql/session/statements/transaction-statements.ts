@@ -2,6 +2,7 @@
  * BEGIN, COMMIT, ROLLBACK and savepoints. All isolation levels are accepted, and each provides strict serializability.
  * Misuse that PostgreSQL only warns about is a warning here too.
  */
+import { endSkipping, errorOrConflict } from '../conflicts/skipped-waits.ts';
 import { must } from '../../../base/assert.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -330,14 +331,16 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));
     if (ctx.notifications.count > 0) yield* ctx.notifications.beforeCommit();
     if (unconfirmed.pending !== undefined) block.txn.assumeConfirmed(unconfirmed.pending);
+    endSkipping(ctx);
     const ts = yield* commitTxn(ctx, block);
     if (ts !== undefined) unconfirmed.clear();
     if (ts !== undefined) ctx.lastCommitTs = ts;
     if (block.versions !== undefined) yield* block.versions.afterCommit(ts !== undefined);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
     return true;
-  } catch (error) {
+  } catch (thrown) {
     const { replayer } = ctx;
+    const error = yield* errorOrConflict(ctx, thrown);
     yield* explainNamedConflict(ctx, block, error);
     if (replayer === undefined || !replayer.accepts(error, 'all')) throw error;
     yield* replayer.replay(error, 'commit');

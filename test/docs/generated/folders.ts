@@ -118,6 +118,7 @@ export const FOLDERS: Readonly<Record<string, string>> = {
   'bench/flags': 'shared flags',
   'bench/large': 'bulk changes of data that exceeds memory',
   'bench/layouts': 'shared schemas, and ways to spread them over nodes',
+  'bench/libraries': 'real job queues and ORMs as workloads',
   'bench/machines': 'simulated machines with a model of CPU costs',
   'bench/no-retry': 'application transactions without retry loops',
   'bench/peers': 'shared code that runs PostgreSQL, etcd and MinIO',
