@@ -19,7 +19,7 @@ export function whyNoPackage(name: string): string | undefined {
   return `${name} is not installed; run npm install --no-save ${name}`;
 }
 
-/** The caller declares the part of the package that it uses. */
-export function loadPackage<Exports>(name: string): Exports {
-  return createRequire(must(findPackage(name)))(name) as Exports;
+/** The caller asserts the part of the package that it uses. */
+export function loadPackage(name: string): unknown {
+  return createRequire(must(findPackage(name)))(name);
 }

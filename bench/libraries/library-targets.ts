@@ -63,7 +63,10 @@ async function nodeOf(target: Target, role: 'leader' | 'follower'): Promise<Endp
 }
 
 async function timeCalls(endpoint: Endpoint, { warmUpSeconds, seconds }: CellRun): Promise<Sample> {
-  const [warmUps, count] = [Math.ceil(warmUpSeconds * CALLS_PER_SECOND), seconds * CALLS_PER_SECOND];
+  const [warmUps, count] = [
+    Math.ceil(warmUpSeconds * CALLS_PER_SECOND),
+    seconds * CALLS_PER_SECOND,
+  ];
   const { step, close } = await openBullMqCalls(urlOf(endpoint), warmUps + count);
   const call = async (times: number): Promise<void> => {
     for (let i = 0; i < times; i++) await step();

@@ -11,7 +11,7 @@ const AUTHORS = 10_000;
 const NOTES_SHOWN = 5;
 
 async function createTables(url: string, prefix: string): Promise<void> {
-  const client = new (loadPackage<Pg>('pg').Client)(url);
+  const client = new (loadPackage('pg') as Pg).Client(url);
   await client.connect();
   const [authors, notes] = [`${prefix}_authors`, `${prefix}_notes`];
   await client
@@ -59,7 +59,7 @@ export const SEQUELIZE: Library = {
   packages: ['sequelize', 'pg'],
   setUp: (url) => createTables(url, 'sequelize'),
   open(url) {
-    const { Sequelize, DataTypes } = loadPackage<Sequelize>('sequelize');
+    const { Sequelize, DataTypes } = loadPackage('sequelize') as Sequelize;
     const { INTEGER, TEXT } = DataTypes;
     const db = new Sequelize(url, { logging: false });
     const plain = { timestamps: false };
@@ -87,7 +87,10 @@ interface Drizzle {
   readonly eq: (column: unknown, value: number) => unknown;
   readonly desc: (column: unknown) => unknown;
   readonly sql: (texts: TemplateStringsArray, ...values: unknown[]) => unknown;
-  readonly relations: (table: Table, of: (kinds: Record<'one' | 'many', Relate>) => object) => object;
+  readonly relations: (
+    table: Table,
+    of: (kinds: Record<'one' | 'many', Relate>) => object,
+  ) => object;
 }
 
 interface DrizzleColumns {
@@ -115,11 +118,11 @@ export const DRIZZLE: Library = {
   packages: ['drizzle-orm', 'pg'],
   setUp: (url) => createTables(url, 'drizzle'),
   open(url) {
-    const { eq, desc, sql, relations } = loadPackage<Drizzle>('drizzle-orm');
-    const { pgTable, serial, integer, text } = loadPackage<DrizzleColumns>('drizzle-orm/pg-core');
-    const { drizzle } = loadPackage<{ drizzle: (url: string, options: object) => DrizzleDatabase }>(
-      'drizzle-orm/node-postgres',
-    );
+    const { eq, desc, sql, relations } = loadPackage('drizzle-orm') as Drizzle;
+    const { pgTable, serial, integer, text } = loadPackage('drizzle-orm/pg-core') as DrizzleColumns;
+    const { drizzle } = loadPackage('drizzle-orm/node-postgres') as {
+      drizzle: (url: string, options: object) => DrizzleDatabase;
+    };
     const id = (): unknown => serial().primaryKey();
     const authors = pgTable('drizzle_authors', { id: id(), name: text(), count: integer() });
     const notes = pgTable('drizzle_notes', { id: id(), author: integer(), body: text() });
@@ -139,7 +142,10 @@ export const DRIZZLE: Library = {
       await db.transaction(async (tx) => {
         await tx.query.authors.findFirst({ where });
         await tx.insert(notes).values({ author, body: 'new' }).returning();
-        await tx.update(authors).set({ count: sql`${authors.count} + 1` }).where(where);
+        await tx
+          .update(authors)
+          .set({ count: sql`${authors.count} + 1` })
+          .where(where);
       });
       checkPage(await db.query.authors.findFirst({ where, with: newest }));
     };

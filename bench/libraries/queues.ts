@@ -32,17 +32,17 @@ export const BULLMQ: Library = {
   title: 'BullMQ: jobs of one queue',
   packages: ['bullmq', 'pg'],
   async setUp(url) {
-    const client = new (loadPackage<Pg>('pg').Client)(url);
+    const client = new (loadPackage('pg') as Pg).Client(url);
     await client.connect();
-    await loadPackage<BullMq>('bullmq')
-      .runMigrations(client)
-      .finally(() => client.end());
+    await (loadPackage('bullmq') as BullMq).runMigrations(client).finally(() => client.end());
   },
   open(connection) {
     const { Queue, Worker } = bullClasses();
     const queue = new Queue('jobs', { connection });
-    const work = ({ data }: { readonly data: string }): Promise<void> =>
-      Promise.resolve(must(onRun.get(data))());
+    const work = ({ data }: { readonly data: string }): Promise<void> => {
+      must(onRun.get(data))();
+      return Promise.resolve();
+    };
     const worker = new Worker('jobs', work, { connection, concurrency: 4 });
     const step = async (): Promise<void> => {
       const data = String(++lastJob);
@@ -55,7 +55,7 @@ export const BULLMQ: Library = {
 };
 
 function bullClasses(): ReturnType<BullMq['withBackend']> {
-  const bull = loadPackage<BullMq>('bullmq');
+  const bull = loadPackage('bullmq') as BullMq;
   return bull.withBackend(bull.createPostgresBackend);
 }
 
@@ -69,7 +69,7 @@ export async function openBullMqCalls(connection: string, count: number): Promis
   const queue = new (bullClasses().Queue)(name, { connection });
   await queue.addBulk(Array.from({ length: count + 1 }, () => ({ name: 'job', data: '' })));
   await queue.close();
-  const { Client } = loadPackage<Pg>('pg');
+  const { Client } = loadPackage('pg') as Pg;
   const [client, listener] = [new Client(connection), new Client(connection)];
   await Promise.all([client.connect(), listener.connect()]);
   await listener.query('LISTEN bullmq_jobs');
@@ -90,7 +90,7 @@ interface Boss {
 }
 
 async function startBoss(url: string): Promise<Boss> {
-  const boss = new (loadPackage<{ PgBoss: new (url: string) => Boss }>('pg-boss').PgBoss)(url);
+  const boss = new (loadPackage('pg-boss') as { PgBoss: new (url: string) => Boss }).PgBoss(url);
   await boss.start();
   return boss;
 }

@@ -98,8 +98,7 @@ it.each(['its first holder', 'a later holder'])(
 
 it('shows its holder what the previous one on the same node has committed after the snapshot', async () => {
   const lock = `PERFORM pg_advisory_xact_lock(${++name})`;
-  const reading =
-    keeper.run(`DO $$ BEGIN PERFORM FROM t WHERE id = 2; ${SLOW}; ${lock};
+  const reading = keeper.run(`DO $$ BEGIN PERFORM FROM t WHERE id = 2; ${SLOW}; ${lock};
     IF (SELECT n FROM t WHERE id = 1) = 0 THEN RAISE 'stale'; END IF; END $$`);
   await at.world.run(2 * RTT_MS);
   await run(neighbor, `DO $$ BEGIN ${lock}; UPDATE t SET n = 1 WHERE id = 1; END $$`);

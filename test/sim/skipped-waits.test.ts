@@ -89,7 +89,7 @@ describe('a lone statement whose row is locked', () => {
     sink.notice = ({ message }) => void seen.push(message);
     const calling = (async () => caller.session.simpleQuery(text, sink))().then(
       () => seen.push(['done', ...sink.results.flatMap(({ rows }) => rows.flat())].join(' ')),
-      (error: Error) => seen.push(error.message),
+      (error: unknown) => seen.push((error as Error).message),
     );
     await at.world.run(30 * RTT_MS);
     const before = seen.splice(0).join();

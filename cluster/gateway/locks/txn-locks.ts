@@ -244,8 +244,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     if (statement?.isLone !== true || !contention.isUncontended(table.tableId)) return false;
     if (!this.optimistic.maySkipWaits || !this.optimistic.mayAdd(keys, options)) return false;
     const range = router.find(must(keys[0]));
-    if ((router.leaderOf(range.rangeId) ?? self) === self || !spanHasAll(range, keys))
-      return false;
+    if ((router.leaderOf(range.rangeId) ?? self) === self || !spanHasAll(range, keys)) return false;
     const plan = access.plan(
       { kind: 'lone lock', isClosed: followerReads.isLocal(range, must(snapshot.ts)) },
       range.rangeId,
