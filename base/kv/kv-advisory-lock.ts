@@ -52,9 +52,10 @@ export interface KvAdvisoryLock {
   /**
    * Acquires the lock without a message, if this node has kept it (ADVISORY-6). Returns a timestamp above which no
    * earlier holder has committed, or undefined if `acquire` is needed. Only a commit, or `verifyAdvisoryLocks`, shows
-   * that the other nodes have not presumed this one dead.
+   * that the other nodes have not presumed this one dead. While `isInDoubt`, the transaction may turn out to have
+   * passed a row lock, so other sessions wait for an answer instead of being refused.
    */
-  retake(strength: AdvisoryLockStrength): Timestamp | undefined;
+  retake(strength: AdvisoryLockStrength, isInDoubt: () => boolean): Timestamp | undefined;
   /** Downgrades the lock from `update` to `share`. */
   downgrade(): Promise<void>;
   /**

@@ -177,6 +177,39 @@ describe('a lone statement whose row is locked', () => {
   });
 });
 
+describe.each(['one range', 'two ranges'])('in %s, the holder of a row', (layout) => {
+  it.each([
+    ['FROM mutex WHERE id = 1 FOR UPDATE', 'id FROM mutex WHERE id = 1 FOR UPDATE NOWAIT', '1'],
+    [
+      'FROM mutex WHERE id = 1 FOR UPDATE',
+      'id FROM mutex ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED',
+      '1',
+    ],
+    ['1', 'id FROM mutex WHERE id = 1 FOR UPDATE NOWAIT', '1'],
+    ['pg_advisory_xact_lock(5)', 'pg_try_advisory_xact_lock(5)', 't'],
+  ])('does not see the later locks of its waiter: %s, %s', async (lock, probe, result) => {
+    const split = layout === 'one range' ? [] : ['ALTER TABLE mutex SPLIT AT VALUES (2)'];
+    const { at, admin, caller, connect, run } = await start(ALWAYS, [SCHEMA, ...split]);
+    const call = block(`PERFORM FROM mutex WHERE id = 3 FOR UPDATE; PERFORM ${lock};
+      UPDATE mutex SET n = n + 1 WHERE id = 1; PERFORM nextval('counter')`);
+    const seen = new Set<string>();
+    for (const holder of [admin, await connect(at.others[0], 12)]) {
+      for (let ms = 5; ms < 5 * RTT_MS; ms += RTT_MS / 2) {
+        // A lock that has had a rival is not kept for ten seconds.
+        await at.world.run(11_000);
+        for (let i = 0; i < 3; i++) await run(caller, call);
+        await run(holder, 'BEGIN; SELECT FROM mutex WHERE id = 3 FOR UPDATE');
+        const calling = caller.run(call);
+        await at.world.run(ms);
+        seen.add(await run(holder, `SELECT ${probe}`));
+        await run(holder, 'ROLLBACK');
+        seen.add(await at.world.settle(calling));
+      }
+    }
+    expect([...seen]).toEqual([`SELECT 1 ${result}`, 'DO']);
+  });
+});
+
 it('a lock that was taken and released before the request arrived orders the clock readings, unless TXN-64 is broken', async () => {
   const { at, admin, caller, run } = await start(ALWAYS, [SCHEMA]);
   const append = (guard: string, id: number): string =>

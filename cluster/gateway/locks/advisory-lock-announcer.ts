@@ -8,7 +8,7 @@
  * shares the lease of the node's locks (advisory-lock-monitor.ts), and ends when the node stops, or has needed none for
  * a while.
  */
-import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { NodeId, TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { AdvisoryLockStrength, HeldAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
@@ -54,6 +54,9 @@ const STOP_POLL_MS = 5;
 const ROUND_RETRY_MS = 50;
 /** How long a waiter stays announced. If its node fails meanwhile, the lock is taken until that node is presumed dead. */
 const EARLY_MS = 100;
+/** How long a rival waits to learn whether an owner should have had its lock (TXN-64), before it counts as held. */
+const DOUBT_MS = 1000;
+const DOUBT_POLL_MS = 2;
 /** If more locks have records when a node registers, all its locks get records. */
 const RECORDED_NAMES_MAX = threshold('advisory-lock-announcer.RECORDED_NAMES_MAX', 1000, 0);
 
@@ -79,6 +82,7 @@ export interface Announcement extends AnnouncedLock {
    * nothing, and a conflicting lock withdraws them.
    */
   state: 'early' | 'checking' | 'held' | 'kept' | 'withdrawn';
+  isInDoubt?: () => boolean;
   /** The suspects that a majority has named, or undefined if no majority has replied. */
   round: Promise<ReadonlySet<TxnId> | undefined> | undefined;
 }
@@ -98,7 +102,7 @@ export class AdvisoryLockAnnouncer {
     this.#records = records;
     this.witness = new AdvisoryLockWitness(services, records);
     this.kept = new KeptLocks(services.env, (announcement) => this.withdraw(announcement));
-    services.transport.register(MESSAGES.holdRivals, (body) => this.#rivalsHere(body));
+    services.transport.register(MESSAGES.holdRivals, (body) => this.#certainRivalsHere(body));
     services.transport.register(MESSAGES.holdList, (id) => this.#locksKnownHere(id));
     services.transport.register(MESSAGES.holdStopping, (_, { from }) => this.#onStopping(from));
   }
@@ -154,11 +158,14 @@ export class AdvisoryLockAnnouncer {
   /** Returns whether a session on this node owns a conflicting lock. */
   isHeldHere(claim: Claim): boolean {
     const others = this.#registration?.locks.conflicting(claim);
-    return others?.some(({ state }) => state === 'held') === true;
+    return others?.some((other) => other.state === 'held' && !isDoubtful(other)) === true;
   }
 
   /** ADVISORY-6: makes the claim the owner of a kept announcement. */
-  retake({ name, strength, txnId, processId }: Claim): KeptLock<Announcement> | undefined {
+  retake(
+    { name, strength, txnId, processId }: Claim,
+    isInDoubt: () => boolean,
+  ): KeptLock<Announcement> | undefined {
     const kept = this.kept.take(name);
     if (kept === undefined) return undefined;
     const { announcement } = kept;
@@ -168,7 +175,7 @@ export class AdvisoryLockAnnouncer {
       this.withdraw(announcement);
       return undefined;
     }
-    Object.assign(announcement, { state: 'held', txnId, processId });
+    Object.assign(announcement, { state: 'held', txnId, processId, isInDoubt });
     announcement.registration.idleMs = 0;
     return kept;
   }
@@ -268,7 +275,9 @@ export class AdvisoryLockAnnouncer {
 
   async #findRivals(announcement: Announcement): Promise<readonly TxnId[]> {
     const lock = plain(announcement);
-    const local = must(this.#rivalsHere({ registration: announcement.registration.id, lock }));
+    const asking = this.#certainRivalsHere({ registration: announcement.registration.id, lock });
+    const local = asking instanceof Promise ? await asking : asking;
+    if (local === null) throw partitionedError();
     if (local.length > 0) return local;
     const suspects = await announcement.round;
     if (suspects === undefined) throw partitionedError();
@@ -296,6 +305,16 @@ export class AdvisoryLockAnnouncer {
   }
 
   /** Returns the owners on this node that conflict with the lock, or null if the registration has ended. */
+  #certainRivalsHere(asked: LockAnnouncement, waitedMs = 0): MaybePromise<readonly TxnId[] | null> {
+    const others = this.#registration?.locks.conflicting(asked.lock);
+    if (waitedMs >= DOUBT_MS || others?.some(isDoubtful) !== true) return this.#rivalsHere(asked);
+    // The lock must not be kept and taken again between two polls.
+    this.kept.noteContended(asked.lock.name);
+    return this.#services.env.scheduler
+      .sleep(DOUBT_POLL_MS)
+      .then(() => this.#certainRivalsHere(asked, waitedMs + DOUBT_POLL_MS));
+  }
+
   #rivalsHere({ registration: id, lock }: LockAnnouncement): readonly TxnId[] | null {
     // A registration that is still being stored has no locks, but has not ended.
     if (this.#registration?.id !== id) return this.#services.advisoryLocks.has(id) ? [] : null;
@@ -446,6 +465,10 @@ export class AdvisoryLockAnnouncer {
     this.#castWithdrawal({ registration, number: null });
     return true;
   }
+}
+
+function isDoubtful({ state, isInDoubt }: Announcement): boolean {
+  return state === 'held' && isInDoubt?.() === true;
 }
 
 function plain({ number, name, strength, txnId, processId }: AnnouncedLock): AnnouncedLock {

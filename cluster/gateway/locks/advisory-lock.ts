@@ -160,9 +160,9 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     }
   }
 
-  retake(strength: AdvisoryLockStrength): Timestamp | undefined {
+  retake(strength: AdvisoryLockStrength, isInDoubt: () => boolean): Timestamp | undefined {
     if (this.#owned !== undefined) return undefined;
-    const kept = this.#announcer.retake(this.#claimOf(strength));
+    const kept = this.#announcer.retake(this.#claimOf(strength), isInDoubt);
     if (kept === undefined) return undefined;
     if (!this.#monitor.tryEnter(this.#txnId, this.#monitored())) {
       this.#announcer.withdraw(kept.announcement);
@@ -376,7 +376,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     const releasedTs = this.#services.hlc.read();
     let isUnwanted = !this.#hasEntry;
     this.#announced.delete(announcement);
-    announcement.state = 'kept';
+    Object.assign(announcement, { state: 'kept', isInDoubt: undefined });
     this.#monitor.leave(this.#txnId);
     this.#grants.release(true, () => (isUnwanted = true));
     await this.#grants.whenUnlocked();

@@ -61,6 +61,8 @@ export type OptimisticTxn = TxnContext<
 
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
 const OPTIMISTIC_LOCKS_MAX = threshold('optimistic-locks.OPTIMISTIC_LOCKS_MAX', 256, 1);
+/** After a skipped wait, each request repeats the unconfirmed locks. With more than this, they are confirmed instead. */
+const REPEATED_LOCKS_MAX = threshold('optimistic-locks.REPEATED_LOCKS_MAX', 32, 1);
 /**
  * An older transaction waits for its locks, unless its seal does. Its snapshot is more likely to be outdated, a round
  * trip adds little to its duration, and its client may be a person who expects to see the wait.
@@ -208,7 +210,10 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
       const key = keys[i] as Key;
       if (!this.has(key)) fresh = appended(fresh, { key, strength, table, isClaim });
     }
-    const groups = this.#byRange(fresh);
+    const earlier = this.skippedAt === undefined || isClaim ? undefined : this.#earlierLocks(fresh);
+    const groups = this.#byRange(earlier?.concat(fresh) ?? fresh);
+    if (earlier !== undefined && (groups.length > 1 || earlier.length > REPEATED_LOCKS_MAX.value))
+      return false;
     for (let i = 0; i < groups.length; i++) {
       const { range, items: locks } = groups[i] as (typeof groups)[number];
       for (let j = 0; j < locks.length; j++) {
@@ -218,7 +223,7 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
     }
     for (let i = 0; i < groups.length; i++) {
       const { range, items: locks } = groups[i] as (typeof groups)[number];
-      const request = this.#requestFor(range, locks, false, this.skippedAt && ts);
+      const request = this.#requestFor(range, locks, false, this.skippedAt);
       for (let j = 0; j < locks.length; j++) {
         const lock = locks[j] as Unconfirmed;
         (this.#unconfirmed ??= new Map()).set(lock.key, lock);
@@ -231,6 +236,15 @@ export class OptimisticLocks implements Assumptions, AssumedLocks {
       } else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.length);
     }
     return true;
+  }
+
+  /**
+   * TXN-64: returns the locks that must be granted before the `fresh` ones. A leader stops at the first lock that it
+   * refuses, so the holder of that lock finds the later rows free, as it would if this transaction were waiting.
+   */
+  #earlierLocks(fresh: readonly Unconfirmed[]): Unconfirmed[] | undefined {
+    if (fresh.length === 0) return undefined;
+    return [...(this.#unconfirmed?.values() ?? [])].filter(({ isClaim }) => !isClaim);
   }
 
   /** Requests locks without waiting. The caller must pass them to the prepare. */

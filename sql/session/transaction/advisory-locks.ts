@@ -58,7 +58,12 @@ interface LockingSession {
         readonly hasOpenedChange: boolean;
         readonly txn: Pick<
           SessionTxn,
-          'snapshotTs' | 'confirmLocks' | 'tryPassLocks' | 'hasUsedTables' | 'hasWrites'
+          | 'snapshotTs'
+          | 'confirmLocks'
+          | 'tryPassLocks'
+          | 'hasSkippedWait'
+          | 'hasUsedTables'
+          | 'hasWrites'
         >;
       }
     | undefined;
@@ -265,7 +270,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     const { block } = this.#ctx;
     if (block === undefined || this.#held.has(name) || !block.txn.tryPassLocks()) return false;
     const hold = this.#lockOf(name);
-    const releasedTs = hold.retake(strength);
+    const releasedTs = hold.retake(strength, () => block.txn.hasSkippedWait);
     if (releasedTs === undefined) return false;
     Object.assign(this.#add(name, hold), { strength, isOfLoneStatement: true });
     block.hasRetakenLock = true;
