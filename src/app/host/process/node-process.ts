@@ -32,6 +32,7 @@ import { diskSpaceOf } from '../../../../base/env/node/disk/disk-space.ts';
 import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
 import { NodeScratchFiles } from '../../../../base/env/node/disk/scratch-files.ts';
 import { letHeapGrow } from '../../../../base/env/node/heap/heap-growth.ts';
+import { keepTrimming } from '../../../../base/env/node/heap/freed-memory.ts';
 import { nurseryPolicy } from '../../../../base/env/node/heap/nursery.ts';
 import type { Latency } from '../../../../base/env/node/latency/delayed-ports.ts';
 import { delayedDisk, delayedNetwork } from '../../../../base/env/node/latency/delayed-ports.ts';
@@ -358,6 +359,7 @@ async function openNode(
   const heapUsers = { caches: memory.caches, onCrowding: letHeapGrow };
   installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes()), heapUsers));
   Buffer.poolSize = bufferPoolBytesOf(budgetBytes);
+  keepTrimming(env.scheduler);
   // The default of a demo is not saved, so that its directory can be moved or copied.
   const demoBackupDir = faulty === undefined ? undefined : path.join(dir, '..', 'backups');
   const { backupDir = demoBackupDir } = config.settings;
