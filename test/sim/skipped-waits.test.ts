@@ -120,12 +120,24 @@ describe('a lone statement whose row is locked', () => {
       block(`${LOCK}; PERFORM count(*) FROM (SELECT generate_series(1, (7 - v) * 1e15::bigint)) g`),
       'done',
     ],
+    [
+      'reports its update under an advisory lock',
+      block(`PERFORM pg_advisory_xact_lock(1); UPDATE mutex SET n = n + 1 WHERE id = 1 RETURNING n INTO v;
+        RAISE 'saw %', v`),
+      'saw 8',
+    ],
     ['rolls back', block(`${LOCK}; ROLLBACK; RAISE 'saw %', v`), 'saw 7'],
     ['commits', block(`${LOCK}; COMMIT; RAISE 'saw %', v`), 'saw 7'],
     ['prepares a statement', block(`${LOCK}; PREPARE p AS SELECT 1; DEALLOCATE p`), 'done'],
     ['returns rows', 'SELECT n FROM mutex WHERE id = (SELECT id FROM config) FOR UPDATE', 'done 7'],
   ])('waits before it %s', async (_, text, result) => {
     expect(await beside(text)).toEqual(['', result]);
+  });
+
+  it.each(['FETCH c INTO v', 'CLOSE c'])('waits after %s, which no retry undoes', async (use) => {
+    await started.run(started.caller, 'CLOSE ALL; DECLARE held CURSOR WITH HOLD FOR TABLE config');
+    const text = block(`DECLARE c refcursor = 'held'; BEGIN ${use}; END; ${LOCK}`);
+    expect(await beside(text)).toEqual(['', 'done']);
   });
 
   it('does not repeat a notice that it has sent before', async () => {

@@ -13,6 +13,7 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { ReplayRule } from '../../functions/replay-rules.ts';
 
 type OnlyRunContext = SessionWith<
+  | 'advisory'
   | 'block'
   | 'effects'
   | 'isRunning'

@@ -22,6 +22,7 @@ type Block = FencedBlock & { readonly txn: Pick<SessionTxn, 'hasSkippedWait' | '
 interface Ports extends FencePorts {
   readonly block: Block | undefined;
   readonly signal: AbortSignal;
+  readonly advisory: { readonly isInUse: boolean };
   readonly statement: { isLone: boolean } | undefined;
   readonly sequences: { readonly unconfirmed: UnconfirmedNumbers };
 }
@@ -48,7 +49,8 @@ export function endSkipping({ statement }: Pick<Ports, 'statement'>): void {
 }
 
 function* confirm(ctx: Ports, block: Block): Steps<void> {
-  if (block.txn.hasSkippedWait) yield* wait(block.txn.confirmLocks());
+  // Under an advisory lock, only a lone statement skips the waits of its writes.
+  if (block.txn.hasSkippedWait || ctx.advisory.isInUse) yield* wait(block.txn.confirmLocks());
   yield* ctx.sequences.unconfirmed.confirm();
   yield* checkBegunRoutines(ctx, block);
   endSkipping(ctx);

@@ -181,7 +181,9 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     );
   };
   readonly confirmInputs = (): MaybePromise<void> =>
-    this.block?.txn.hasSkippedWait === true ? confirmSkippedWaits(this) : undefined;
+    this.block?.txn.hasSkippedWait === true || this.advisory.isInUse
+      ? confirmSkippedWaits(this)
+      : undefined;
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;
   scratch: ScratchFiles | undefined;
