@@ -61,7 +61,10 @@ export function spanCovers(outer: Span, inner: Span): boolean {
 }
 
 export function spanHasAll({ start, end }: Span, keys: readonly Key[]): boolean {
-  for (const key of keys) if (key < start || end <= key) return false;
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i] as Key;
+    if (key < start || end <= key) return false;
+  }
   return true;
 }
 

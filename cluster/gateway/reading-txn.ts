@@ -437,8 +437,9 @@ export abstract class ReadingTxn {
     if (table === undefined) return this.#readKeys(keys, table, false);
     const known = this.footprint.rows.find(keys, table, this.snapshot.ts);
     if (known !== undefined) return this.checked(known);
-    if (this.snapshot.ts === undefined) return this.#openAndRead(keys, table);
     const running = this.prefetches?.running;
+    if (running === undefined && !this.hasSeveralRanges) return this.#readKeys(keys, table, false);
+    if (this.snapshot.ts === undefined) return this.#openAndRead(keys, table);
     if (running !== undefined) return running.then(this.#valuesOf.bind(this, keys, table));
     return this.#readUnknown(keys, table);
   }
@@ -459,7 +460,7 @@ export abstract class ReadingTxn {
   #readUnknown(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
     const { snapshot, footprint } = this;
     const mayBeKnown = keys.length <= KEPT_KEYS_MAX.value || this.prefetches !== undefined;
-    if (keys.length === 1 || footprint.rows.isEmpty || !mayBeKnown || !this.hasSeveralRanges)
+    if (keys.length === 1 || footprint.rows.isEmpty || !mayBeKnown)
       return this.#readKeys(keys, table, false);
     const known = keys.map((key) => footprint.rows.find([key], table, snapshot.ts));
     const missing = keys.filter((_, i) => known[i] === undefined);

@@ -19,7 +19,7 @@ const MOVED_SHARE = 0.5;
 export interface GatewayMovePorts {
   readonly env: Pick<Env, 'clock'>;
   readonly self: NodeId;
-  /** A node that is stopping neither offers nor accepts work. */
+  /** A node that is stopping accepts no work. */
   readonly signal: AbortSignal;
   readonly transport: Pick<Transport, 'ask' | 'register'>;
   /** Returns whether the node could lead the range now, and would do so as well as this one, except for CPU time. */
@@ -42,8 +42,7 @@ export class GatewayMoves {
 
   /** `led` are the awake ranges that this node leads. */
   poll(led: readonly RaftGroup[], nowMs: number): void {
-    const { env, self, transport, mayLead, transfer, signal } = this.#ports;
-    if (signal.aborted) return;
+    const { env, self, transport, mayLead, transfer } = this.#ports;
     const cpuMs = env.clock.cpuMs?.() ?? 0;
     this.#busyShare = (cpuMs - this.#sampled.cpuMs) / (nowMs - this.#sampled.ms);
     this.#sampled = { ms: nowMs, cpuMs };

@@ -103,7 +103,7 @@ export class LeaderManager {
       distances.renew();
     }
     this.#rules = this.#ports.rules();
-    this.#gatewayMoves.poll([...store.quiet.awake()], now);
+    if (!this.#ports.signal.aborted) this.#gatewayMoves.poll([...store.quiet.awake()], now);
     let moves = 0;
     const isAllDue = isPeriodOver || this.#rules.preferences.size > 0;
     for (const group of isAllDue ? store.groups() : store.quiet.awake()) {

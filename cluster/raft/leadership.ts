@@ -166,7 +166,8 @@ export class Leadership {
   }
 
   progressOf(peer: NodeId): Progress | undefined {
-    for (const progress of this.#peers) if (progress.peer === peer) return progress;
+    const peers = this.#peers;
+    for (let i = 0; i < peers.length; i++) if (peers[i]?.peer === peer) return peers[i];
     return undefined;
   }
 

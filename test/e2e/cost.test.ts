@@ -25,16 +25,16 @@ const SAFE_DEFAULTS =
 const ALLOWANCES: Readonly<Record<string, Allowance>> = {
   'pgbench-N calls': { percent: 40.5, reason: SAFE_DEFAULTS },
   'pgbench-N functions': { percent: 15.7, reason: SAFE_DEFAULTS },
-  'pgbench-N bytes': { percent: 79.4, reason: SAFE_DEFAULTS },
-  'tpcb-split calls': { percent: 33.8, reason: SAFE_DEFAULTS },
+  'pgbench-N bytes': { percent: 75.5, reason: SAFE_DEFAULTS },
+  'tpcb-split calls': { percent: 32.0, reason: SAFE_DEFAULTS },
   'tpcb-split functions': { percent: 25.6, reason: SAFE_DEFAULTS },
-  'tpcb-split bytes': { percent: 73.3, reason: SAFE_DEFAULTS },
+  'tpcb-split bytes': { percent: 72.3, reason: SAFE_DEFAULTS },
   'comment calls': { percent: 22.4, reason: SAFE_DEFAULTS },
-  'comment functions': { percent: 12.0, reason: SAFE_DEFAULTS },
+  'comment functions': { percent: 10.0, reason: SAFE_DEFAULTS },
   'comment bytes': { percent: 48.1, reason: SAFE_DEFAULTS },
   'order calls': { percent: 18.8, reason: SAFE_DEFAULTS },
   'order functions': { percent: 11.2, reason: SAFE_DEFAULTS },
-  'order bytes': { percent: 53.7, reason: SAFE_DEFAULTS },
+  'order bytes': { percent: 48.0, reason: SAFE_DEFAULTS },
 };
 
 const RECORD = path.join(ROOT, 'test/e2e/cost.json');

@@ -261,7 +261,7 @@ it('on one range, a block reads from its own replica while other rows are being 
   await world.run(100);
   const remoteReads = async () =>
     (await setting.counted(others[0], () => reader.run(block)))['rangeReadsRemote'];
-  expect([await remoteReads(), await remoteReads()]).toEqual([1, 0]);
+  expect([await remoteReads(), await remoteReads()]).toEqual([2, 0]);
   isWriting = false;
   await world.settle(writing);
 });

@@ -124,8 +124,9 @@ export class TxnLocks implements LockRequests, AheadRequests {
     if (options.inSpans === true || keys.length === 0) return this.#confirmAndLock(call);
     const plan = isImplicit ? this.#planWrite(call, table) : undefined;
     if (plan === undefined || plan.readsAt === 'leader') {
-      const isPlain = isImplicit || options.isClause === true;
-      if (!isPlain || !this.#maySkipWait(keys, table, options)) return this.#confirmAndLock(call);
+      const isLone =
+        this.#txn.statement?.isLone === true && (isImplicit || options.isClause === true);
+      if (!isLone || !this.#maySkipWait(keys, table, options)) return this.#confirmAndLock(call);
       this.optimistic.skipWait();
     }
     const values =

@@ -301,9 +301,8 @@ export class FollowerReads {
 
   #closureByRound(descriptor: RangeDescriptor, ts: Timestamp): ReadAccess['closure'] {
     const { self, hlc, openingRounds } = this.#services;
-    // With one range, the reply to a read does as much as a round, unless writes are in flight.
-    if (isOnlyRange(descriptor) && !openingRounds.areRangesLeftOpen) return 'open';
-    if (!openingRounds.isEnabled || ts === TS_ZERO || ts > hlc.read()) return 'open';
+    if (isOnlyRange(descriptor) || !openingRounds.isEnabled || ts === TS_ZERO || ts > hlc.read())
+      return 'open';
     return (openingRounds.closerOf(descriptor.rangeId) ?? self) === self
       ? 'no replica'
       : 'closable';

@@ -9,7 +9,7 @@ import type { FencedKey, TableFence } from '../../../base/kv/kv-txn.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import { abandon, allEnded } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
-import type { Key } from '../../../base/span.ts';
+import { KEY_MIN, type Key } from '../../../base/span.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import { appended, filtered } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -67,7 +67,9 @@ export class Prefetches {
   }
 
   #remoteKeys(wanted: Wanted, ts: Timestamp): readonly FencedKey[] {
-    const { services, footprint, followerReads } = this.#txn;
+    const { services, footprint, followerReads, hasSeveralRanges } = this.#txn;
+    // Computing the keys costs as much as a local read.
+    if (!hasSeveralRanges && followerReads.isLocal(services.router.find(KEY_MIN), ts)) return [];
     return filtered(
       wanted(),
       ({ key, table }) =>

@@ -39,11 +39,12 @@ export class ConflictSearch {
     claimRow: ClaimRow,
   ): boolean {
     if (!writer.hasIntents) return false;
-    for (const fence of writer.fenceWrites) if (changesSchema(fence, reader)) return true;
-    for (const span of writer.spans) if (isReadIn(span, reader)) return true;
-    const { intents } = writer;
+    const { intents, fenceWrites, spans } = writer;
+    if (fenceWrites.length + spans.length > 0 && hasBulkConflict(writer, reader)) return true;
     const { points } = reader;
-    for (const key of intents.size <= points.size ? writer.writtenKeys : reader.readKeys) {
+    const keys = intents.size <= points.size ? writer.writtenKeys : reader.readKeys;
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
       const reads = points.get(key);
       if (reads === undefined || !intents.has(key) || commutes(key)) continue;
       for (const read of reads) if (this.#affects(writer, key, read, claimRow)) return true;
@@ -112,6 +113,14 @@ export class ConflictSearch {
 /** A schema fence can lie in a scanned span, but is none of its rows. */
 export function isRowOf({ state }: Replica, key: Key): boolean {
   return !isFenceKey(key, state.descriptor.start);
+}
+
+/** Tests the writer's schema changes, and its writes that are known only as spans. */
+function hasBulkConflict({ fenceWrites, spans }: SealSet, reader: SealSet): boolean {
+  return (
+    fenceWrites.some((fence) => changesSchema(fence, reader)) ||
+    spans.some((span) => isReadIn(span, reader))
+  );
 }
 
 function changesSchema({ tableId, keepsReads, addsColumns }: NewFence, reader: SealSet): boolean {

@@ -34,11 +34,15 @@ export class SealSet {
 
   add(work: SealedWork): void {
     const { tables } = this;
-    for (const read of work.reads) this.addRead(read);
+    for (let i = 0; i < work.reads.length; i++) this.addRead(work.reads[i] as FilteredRead);
     for (const id of work.fences) if (!tables.has(id)) tables.set(id, 'columns');
     for (const id of work.wholeRows) if (tables.get(id) !== 'version') tables.set(id, 'whole rows');
     for (const { tableId } of work.planned) tables.set(tableId, 'version');
-    for (const { key, value } of work.writes) this.#addIntent(key, value);
+    const { writes } = work;
+    for (let i = 0; i < writes.length; i++) {
+      const { key, value } = writes[i] as (typeof writes)[number];
+      this.#addIntent(key, value);
+    }
     for (const key of work.keys) this.#addIntent(key, undefined);
     for (const increment of work.increments) {
       (this.increments ??= new Map()).set(increment.key, increment);

@@ -331,7 +331,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));
     if (ctx.notifications.count > 0) yield* ctx.notifications.beforeCommit();
     if (unconfirmed.pending !== undefined) block.txn.assumeConfirmed(unconfirmed.pending);
-    endSkipping(ctx);
+    if (!block.isExplicit) endSkipping(ctx);
     const ts = yield* commitTxn(ctx, block);
     if (ts !== undefined) unconfirmed.clear();
     if (ts !== undefined) ctx.lastCommitTs = ts;
