@@ -249,19 +249,35 @@ it.each([
   ['reads nothing', 'RETURN $n'],
   ['reads', 'PERFORM FROM config; RETURN $n'],
   ['writes', "INSERT INTO log (guard) VALUES ('$n'); RETURN (SELECT max(guard) FROM log)"],
+  ['loops', 'WHILE $n = 1 AND hangs LOOP END LOOP; RETURN 2'],
   ['fails', 'RETURN 2 / ($n - 1)'],
 ])(
   'a node that has missed an invalidation runs the new body of a routine that %s',
   async (_, body) => {
     const define = (n: number): string =>
-      `CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE plpgsql AS $$ BEGIN ${body.replace('$n', String(n))}; END $$`;
+      `CREATE OR REPLACE FUNCTION f(hangs bool = true) RETURNS int LANGUAGE plpgsql AS $$ BEGIN ${body.replace('$n', String(n))}; END $$`;
     const { admin, caller, run } = await start({}, [SCHEMA, define(1)]);
-    await run(caller, 'SELECT f()');
+    await run(caller, 'SELECT f(false)');
     await run(admin, 'DELETE FROM log');
     await withoutInvalidations(() => run(admin, define(2)));
     expect(await run(caller, 'SELECT f()')).toBe('SELECT 1 2');
   },
 );
+
+it('such a node reports no error from the old body of a deferred trigger', async () => {
+  const define = (
+    id: number,
+  ): string => `CREATE OR REPLACE FUNCTION f() RETURNS trigger LANGUAGE plpgsql
+    AS $$ BEGIN IF NEW.id = ${id} THEN RAISE 'old body'; END IF; RETURN NEW; END $$`;
+  const { admin, caller, run } = await start({}, [
+    SCHEMA,
+    define(3),
+    `CREATE CONSTRAINT TRIGGER t AFTER INSERT ON config INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION f()`,
+  ]);
+  await run(caller, 'INSERT INTO config VALUES (2)');
+  await withoutInvalidations(() => run(admin, define(0)));
+  expect(await run(caller, 'INSERT INTO config VALUES (3)')).toBe('INSERT 0 1');
+});
 
 /** Each guard orders the rows that its holders add. No holder changes a row that the others read. */
 const GUARDS: Record<string, string> = {

@@ -6,7 +6,6 @@
  * or the rows of a suspended portal. So must a sleep or a long computation, which might never end on an outdated value.
  * From then on, the statement is not lone, and waits like any other.
  */
-import { isAbort } from '../../../base/kv/kv-errors.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { type Steps, run, wait } from '../../../base/steps.ts';
@@ -21,7 +20,6 @@ type Block = FencedBlock & { readonly txn: Pick<SessionTxn, 'hasSkippedWait' | '
 
 interface Ports extends FencePorts {
   readonly block: Block | undefined;
-  readonly signal: AbortSignal;
   readonly advisory: { readonly isInUse: boolean };
   readonly statement: { isLone: boolean } | undefined;
   readonly sequences: { readonly unconfirmed: UnconfirmedNumbers };
@@ -31,16 +29,6 @@ interface Ports extends FencePorts {
 export function confirmSkippedWaits(ctx: Ports): MaybePromise<void> {
   const { block, statement } = ctx;
   return statement?.isLone === true && block !== undefined ? run(confirm(ctx, block)) : undefined;
-}
-
-/** Returns a conflict instead of an error that a skipped wait may have caused. */
-export function* errorOrConflict(ctx: Ports, error: unknown): Steps<unknown> {
-  try {
-    if (!ctx.signal.aborted && !isAbort(error)) yield* wait(confirmSkippedWaits(ctx));
-    return error;
-  } catch (conflict) {
-    return conflict;
-  }
 }
 
 /** Called when nothing is left to confirm, or the commit is about to do that. */

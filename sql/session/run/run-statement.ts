@@ -70,7 +70,7 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { SessionTracer } from '../stats/session-tracer.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { errorOrConflict } from '../conflicts/skipped-waits.ts';
+import { confirmedError } from './confirmed-error.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import {
@@ -528,21 +528,6 @@ async function confirmLogin(ctx: SessionState): Promise<void> {
   await ctx.shared.nodeRoles.confirm(ctx.signal);
   requireCurrentLogin(ctx);
   ctx.unconfirmedRoles = undefined;
-}
-
-/** The errors of data, constraints, names and routines. */
-const DEFINITION_ERRORS = /^(2[23F]|42|P0)/;
-
-/** Returns a conflict instead of an error that an outdated definition (SCHEMA-2) or a skipped wait may have caused. */
-function* confirmedError(ctx: SessionState, thrown: unknown): Steps<unknown> {
-  const error = yield* errorOrConflict(ctx, thrown);
-  try {
-    if (error instanceof SqlError && DEFINITION_ERRORS.test(error.sqlState))
-      yield* wait(ctx.rights.confirm(true));
-    return error;
-  } catch (failure) {
-    return failure;
-  }
 }
 
 function literalsOf(

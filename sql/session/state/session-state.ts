@@ -180,10 +180,11 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       this.shared.runQueue.nextTurn(this.hasPriority ? 'superuser' : 'statement')
     );
   };
-  readonly confirmInputs = (): MaybePromise<void> =>
-    this.block?.txn.hasSkippedWait === true || this.advisory.isInUse
-      ? confirmSkippedWaits(this)
-      : undefined;
+  readonly confirmInputs = (): MaybePromise<void> => {
+    const { block, advisory } = this;
+    const hasAssumed = block?.txn.hasSkippedWait === true || block?.uncheckedRoutines !== undefined;
+    return hasAssumed || advisory.isInUse ? confirmSkippedWaits(this) : undefined;
+  };
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;
   scratch: ScratchFiles | undefined;

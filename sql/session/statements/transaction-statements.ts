@@ -2,7 +2,8 @@
  * BEGIN, COMMIT, ROLLBACK and savepoints. All isolation levels are accepted, and each provides strict serializability.
  * Misuse that PostgreSQL only warns about is a warning here too.
  */
-import { endSkipping, errorOrConflict } from '../conflicts/skipped-waits.ts';
+import { endSkipping } from '../conflicts/skipped-waits.ts';
+import { confirmedError } from '../run/confirmed-error.ts';
 import { must } from '../../../base/assert.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -318,7 +319,11 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.hasUnchecked) {
       // Deferred triggers can send notices and have effects, like a statement.
       if (log !== undefined && ctx.sink !== undefined) ctx.recorder.record(log, ctx.sink);
-      yield* checkDeferred(ctx, block, true);
+      try {
+        yield* checkDeferred(ctx, block, true);
+      } catch (error) {
+        throw yield* confirmedError(ctx, error);
+      }
     }
     if (ctx.portals.hasDeclared) yield* ctx.portals.finishHeld();
     const storesDraws = block.txn.hasWrites || commitAddsWrites(ctx, block);
@@ -338,9 +343,8 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.versions !== undefined) yield* block.versions.afterCommit(ts !== undefined);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
     return true;
-  } catch (thrown) {
+  } catch (error) {
     const { replayer } = ctx;
-    const error = yield* errorOrConflict(ctx, thrown);
     yield* explainNamedConflict(ctx, block, error);
     if (replayer === undefined || !replayer.accepts(error, 'all')) throw error;
     yield* replayer.replay(error, 'commit');
