@@ -450,8 +450,9 @@ export abstract class ReadingTxn {
     if (key === undefined) return this.#readKeys(keys, table, false);
     const first = this.services.router.find(key);
     const isSpread = keys.length <= KEPT_KEYS_MAX.value && !spanHasAll(first, keys);
-    if (isSpread) this.prefetch(() => keys.map((each) => ({ key: each, table })));
-    else if (this.prefetches?.running === undefined) return this.#readKeys(keys, table, false);
+    if (!isSpread && this.prefetches?.running === undefined)
+      return this.#readKeys(keys, table, false);
+    this.prefetch(() => keys.map((each) => ({ key: each, table })));
     const opening = this.snapshot.read(() => this.access.open(first));
     return thenMaybe(opening, () => this.#valuesOf(keys, table));
   }

@@ -36,6 +36,7 @@ export class Prefetches {
   running: Promise<unknown> | undefined;
   /** What was announced before the snapshot. */
   unopened: Wanted[] = [];
+  #sentEarly: Set<Key> | undefined;
   readonly #txn: Txn;
 
   constructor(txn: Txn) {
@@ -63,7 +64,13 @@ export class Prefetches {
     const isOnlyRange = !this.#txn.hasSeveralRanges;
     const plan = planAccess({ kind: 'prefetch', isOnlyRange, hasRounds: openingRounds.isEnabled });
     if (plan.readsAt === undefined) return [];
-    return filtered(wanted(), ({ key }) => !router.find(key).replicas.includes(self));
+    const sent = (this.#sentEarly ??= new Set());
+    const keys = filtered(
+      wanted(),
+      ({ key }) => !sent.has(key) && !router.find(key).replicas.includes(self),
+    );
+    for (const { key } of keys) sent.add(key);
+    return keys;
   }
 
   #remoteKeys(wanted: Wanted, ts: Timestamp): readonly FencedKey[] {
