@@ -105,7 +105,8 @@ it('marks the rows of an update, and names its commit', async () => {
     '| Writes † | PostgreSQL, serializable | - | 280 | 400 ± 0 % | 16.00 % /',
   );
   expect(readme).toMatch(/01234567[^]*fedcba98/);
-  expect(page).toMatch(/01234567[^]*fedcba98[^]*\| Added † \|[^]*\| Scan \|/);
+  // The row with the worst ratio comes first.
+  expect(page).toMatch(/01234567[^]*fedcba98[^]*\| Scan \|[^]*\| Added † \|/);
   expect(page + readme).not.toContain('| Writes |');
 });
 
